@@ -117,7 +117,7 @@ interface WatchPorts {
   follow(chain: ChainId): void
   /** Whether all changes of a chain up to this seq have been shown. */
   hasShown(chain: ChainId, upTo: number): boolean
-  /** What the client knows of the chains now. */
+  /** The client's present map of the chains. */
   readonly map: ScanMap
   /** After a chain could not be asked: before it is asked again. */
   pause(): Promise<void>

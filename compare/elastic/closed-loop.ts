@@ -13,7 +13,7 @@ interface Figures {
   readonly slowestMs: number
 }
 
-/** What the clients saw while something was done to the cluster. */
+/** The rates and times that the clients saw while something was done to the cluster. */
 export interface Period {
   readonly seconds: number
   readonly reads: Figures

@@ -1,5 +1,6 @@
 /** The section of COMPARISON.md about growing clusters. It is measured and renewed apart from the rest. */
 import { countText, latencyText, rateText, timesText } from '../number-text.ts'
+import { mdTable } from '../report/markdown.ts'
 import type { Machine } from '../results.ts'
 import { medianOf } from '../statistics.ts'
 import { CLIENTS, type Period, VALUE } from './closed-loop.ts'
@@ -30,20 +31,18 @@ const slowestOf = ({ reads, writes }: Period) => Math.max(reads.slowestMs, write
 const speedOf = ({ keysMoved, meanwhile }: Resharding) => keysMoved / meanwhile.seconds
 const periodsOf = ({ before, meanwhile, after }: Growth) => [before, meanwhile, after]
 const errorsIn = (periods: readonly Period[]) => periods.reduce((sum, { errors }) => sum + errors, 0)
-const table = (head: readonly string[], rows: readonly (readonly (string | number)[])[]) =>
-  [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 
 export function elasticSection(results: ElasticResults): string {
   const { machine, keys, joins, native, ioredis, redis } = results
   const parts = [
     TITLE,
     `\`catenary compare --only elastic\` has measured this once, with ${countText(keys)} keys of ${VALUE.length} bytes. ${CLIENTS} clients work in a closed loop: half of them read, and half of them write. All servers and clients share the ${machine.cores} cores of one machine (${machine.cpu}). So the tables show what growing costs, and not what more machines would bring.`,
-    table(
+    mdTable(
       ['Goal', 'Measured', ''],
       goalsOf(results).map(([goal, measured, holds]) => [goal, measured, holds ? 'met' : '**missed**']),
     ),
     '**From one chain to four**, with three copies of each key. In Catenary, a write waits until all copies are on disk. Redis syncs its log every second, a write waits for no replica, and `redis-cli --cluster reshard` runs with its defaults. The standstill of a key is the time of the slowest operation.',
-    table(
+    mdTable(
       [
         'System',
         'Keys moved',
@@ -63,7 +62,7 @@ export function elasticSection(results: ElasticResults): string {
       ],
     ),
     '**From one replica to five**, with the native client and strong reads.',
-    table(
+    mdTable(
       [
         'Replicas',
         'Time of the join',
@@ -80,7 +79,7 @@ export function elasticSection(results: ElasticResults): string {
           ms(join.meanwhile.seconds * 1000),
           ...both.map(({ reads }) => rateText(reads.perSecond)),
           ...both.map(({ writes }) => ms(writes.p99Ms)),
-          errorsIn(periodsOf(join)),
+          String(errorsIn(periodsOf(join))),
         ]
       }),
     ),
@@ -92,7 +91,7 @@ const reshardingRow = (name: string, one: Resharding) => [
   ...[name, countText(one.keysMoved), ms(one.meanwhile.seconds * 1000), countText(speedOf(one))],
   ...[ms(slowestOf(one.meanwhile)), ms(slowestOf(one.before))],
   ...periodsOf(one).map(({ writes }) => rateText(writes.perSecond)),
-  errorsIn(periodsOf(one)),
+  String(errorsIn(periodsOf(one))),
 ]
 
 type Goal = readonly [goal: string, measured: string, holds: boolean]

@@ -164,7 +164,7 @@ function ycsbTable(results: Results): string[] {
   return ['## YCSB', mdTable(head, cells)]
 }
 
-function mdTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function mdTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]) => `| ${cells.map(cell).join(' | ')} |`
   return [line(head), `| ${head.map(() => '---').join(' | ')} |`, ...rows.map(line)].join('\n')
 }

@@ -1,6 +1,6 @@
 import { type ChainConfig, isUnused, type Member, servingMembers } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { joinRanges, rangesWithout, type SlotRange, slotsIn } from '../../protocol/slots.ts'
+import { joinRanges, slotsIn } from '../../protocol/slots.ts'
 import { isLive, isStranger, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
@@ -52,8 +52,8 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
   // After a recovery, one of the two configurations may be from before the end of the move, and the other
   // one from after it.
   const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
-  const had = union(union(before.slots, partner?.slots ?? []), moving)
-  const has = union(config.slots, pair?.config.slots ?? [])
+  const had = joinRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
+  const has = joinRanges([...config.slots, ...(pair?.config.slots ?? [])])
   const isOnce = slotsIn(has) === slotsIn(config.slots) + slotsIn(pair?.config.slots ?? [])
   const isSame = JSON.stringify(had) === JSON.stringify(has)
   invariant('OneOwner', isSame && isOnce, () => `slots are lost or owned twice: ${story(proposal)}`)
@@ -67,9 +67,6 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
     JSON.stringify([before.members, partner?.members])
   invariant('OneOwner', sameMembers, () => `members change with the slots: ${story(proposal)}`)
 }
-
-const union = (a: readonly SlotRange[], b: readonly SlotRange[]): readonly SlotRange[] =>
-  joinRanges([...rangesWithout(a, b), ...b])
 
 /** The order never changes, and a dropped member is dead or has stopped answering. */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {

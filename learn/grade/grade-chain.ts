@@ -25,8 +25,7 @@ export async function randomRun(
   const rng = new Rng(seed)
   const world = new World(student)
   const { record, clients } = world
-  const oneOf = <Item>(items: readonly Item[]) =>
-    items.length === 0 ? undefined : items[rng.below(items.length)]
+  const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
   const isOnTime = delays(rng)
   const hasOneKey = rng.below(4) > 0
   const request = () => {
@@ -53,7 +52,7 @@ export async function randomRun(
   }
   await world.start()
   await runFrom(next())
-  // At the end every key is read, and one is written and read again, one request at a time.
+  // The run ends by reading every key, and writing and reading one again, one request at a time.
   const served = (type: Move['type']) =>
     world.requests.filter((move) => move.type === type && world.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)

@@ -47,7 +47,7 @@ export class Program {
         if (event !== null) this.#child.stdin.write(`${JSON.stringify(event)}\n`)
       })
     clearTimeout(timer)
-    // What it printed before its last effect is in the other pipe by now. A whole round of the event loop
+    // Text printed before its last effect is in the other pipe by now. A whole round of the event loop
     // reads it, so that it stands beside this step and not the next.
     await nextLoop()
     await nextLoop()

@@ -15,7 +15,7 @@ export interface Step {
   readonly text: string
   /** Null for the start of a run, and in lab 4. */
   readonly move: Move | null
-  /** What the replica did, in words. */
+  /** The replica's effects, in words. */
   readonly effects: string[]
   readonly printed: string[]
 }

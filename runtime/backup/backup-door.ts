@@ -136,7 +136,7 @@ async function stream(
     const last = found.at(-1)
     if (last === undefined) break
     after = last.key
-    // What a chain remembers of its moves means nothing in another cluster. Keys of other chains
+    // A chain's records of its moves mean nothing in another cluster. Keys of other chains
     // are copies for a move, or are left over from one.
     const page = found.filter(({ key }) => rangesHave(head.slots, slotOfStored(key) ?? -1))
     items += page.length

@@ -1,4 +1,4 @@
-/** What each slot stores, and how often it is asked for. Both are counted only when an operator asks. */
+/** Counts the keys, bytes and requests of each slot, and only when an operator asks. */
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { slotOfStored } from '../../chain/slot-records.ts'

@@ -22,13 +22,14 @@ export async function recoverTree(
   const there = old.cluster?.options ?? null
   const newest = newestOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (newest === null) return false
-  const options = withKnownChains(newest, heard.map(testimonyOf))
+  const testimonies = heard.map(testimonyOf)
+  const options = withKnownChains(newest, testimonies)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
-  const found = recoverChains(chainIds(options.chainCount), heard.map(testimonyOf), kept)
+  const found = recoverChains(chainIds(options.chainCount), testimonies, kept)
   // A member of a new chain may never have heard of it, which looks like a lost disk. No waiting ends that
   // doubt, so the operator gives `--force` if all servers have answered.
   const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
-  const { doubts } = heard.length < servers.length ? found : recoverChains(used, heard.map(testimonyOf), kept)
+  const { doubts } = heard.length < servers.length ? found : recoverChains(used, testimonies, kept)
   if (doubts.length > 0) return false
   const generation = (options.generation ?? 0) + 1
   await writeTree(client, old, {

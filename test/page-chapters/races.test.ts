@@ -19,7 +19,7 @@ async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RAC
   return lane
 }
 
-/** What the reader can see of one protocol at a stop. */
+/** The figures that the reader can see of one protocol at a stop. */
 function sightOf({ record, conditions }: Lane, nowMs: number) {
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)

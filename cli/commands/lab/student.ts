@@ -1,4 +1,4 @@
-/** What `lab grade` and `lab board` share. */
+/** The options and the handling of errors that `lab grade` and `lab board` share. */
 import { constants } from 'node:os'
 import { NotGradable } from '../../../learn/grade/contract.ts'
 import { required, textOr } from '../../option-kinds.ts'

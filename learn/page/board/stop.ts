@@ -8,10 +8,10 @@ export type Fact = (view: BoardView, verdict: BoardVerdict) => boolean
  * cores moves the events a little.
  */
 export interface Stop {
-  /** What the reader is told, in plain words. */
+  /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
-   * What is highlighted: processes (`n1`), the messages on one way (`n2>n1`), or `coordinators`. The messages
+   * The highlights: processes (`n1`), the messages on one way (`n2>n1`), or `coordinators`. The messages
    * of coordinators are drawn only on the way to a stop that looks at them.
    */
   readonly look: readonly string[]

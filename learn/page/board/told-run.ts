@@ -55,7 +55,7 @@ export async function recordRun(
 }
 
 /** The index of the last stop that is not after this moment, or of the first stop. */
-export const stopAt = ({ stops }: ToldRun, nowMs: number): number =>
+export const stopAt = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
   Math.max(
     0,
     stops.findLastIndex(({ atMs }) => atMs <= nowMs),

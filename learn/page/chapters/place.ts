@@ -9,7 +9,7 @@ export interface Place {
   readonly slide: Slide
   /** The stop or the picture, counted from 0. One beyond the last means the last. */
   readonly stop: number
-  /** What the visitor has changed in a race. It follows a `?` in the address. */
+  /** The visitor's changes to a race. They follow a `?` in the address. */
   readonly changes?: string
 }
 

@@ -1,4 +1,4 @@
-/** What a visitor has changed in a race, as a part of the address: `replicas=5&crash=first@1200`. */
+/** A visitor's changes to a race, as a part of the address: `replicas=5&crash=first@1200`. */
 import { type Conditions, PLACES, PROTOCOLS, type ProtocolName, RACE_MS } from './conditions.ts'
 
 export const SLIDERS = [
@@ -18,10 +18,12 @@ const fieldsOf = ({ crash, ...others }: Conditions): string[] => [
   `crash=${crash === null ? 'none' : `${crash.place}@${crash.atMs}`}`,
 ]
 
-export const changesOf = ({ from, to }: { from: Conditions; to: Conditions }): string =>
-  fieldsOf(to)
-    .filter((field) => !fieldsOf(from).includes(field))
+export function changesOf({ from, to }: { from: Conditions; to: Conditions }): string {
+  const before = fieldsOf(from)
+  return fieldsOf(to)
+    .filter((field) => !before.includes(field))
     .join('&')
+}
 
 /** Applies changes. Those that are unknown or out of range are ignored. */
 export function withChanges(conditions: Conditions, changes: string): Conditions {

@@ -11,7 +11,6 @@ import type {
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import { ReplicaHost } from '../../server/replica-host.ts'
 import type { ReadDone, RedisStore, WriteDone } from './store.ts'
 
 export class LocalStore implements RedisStore {
@@ -42,9 +41,8 @@ export class LocalStore implements RedisStore {
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
-    const host = this.#server.hosted(chain)
-    if (!(host instanceof ReplicaHost) || this.view.isBetweenMaps) return null
-    const { replica } = host
+    const replica = this.#server.replica(chain)
+    if (replica === null || this.view.isBetweenMaps) return null
     if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
     return newestOf(replica, key)?.value.length ?? -1
   }

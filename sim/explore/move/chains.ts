@@ -59,7 +59,7 @@ export interface Server {
 
 export type Reply = Extract<ServerEffects['others'][number], { type: 'reply' }>
 
-/** What the chains tell their clients and the judge. */
+/** The events that the chains tell their clients and the judge. */
 export interface Witness {
   onReply(server: Server, reply: Reply): void
   onDeath(server: Server): void

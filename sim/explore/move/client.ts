@@ -30,7 +30,7 @@ export interface Try {
   readonly message: Extract<ClientMessage, { type: 'write' }>
 }
 
-/** What a client has done in its last step. If both are null, it pauses. */
+/** The effects of a client's last step. If both are null, it pauses. */
 export interface ClientDeed {
   sent: Try | null
   result: OperationResult | null

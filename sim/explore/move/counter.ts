@@ -69,9 +69,8 @@ export class Counter {
     this.#onDisk.value = this.seen.value
   }
 
-  /** A chain has lost what it had not synced. */
-  onPowerCut(ownsKey: boolean): void {
-    if (!ownsKey) return
+  /** The chain of the key has lost what it had not synced. */
+  onPowerCut(): void {
     this.#mayLose.value = 1
     this.seen.value = this.#onDisk.value
     this.#version.value = 0

@@ -54,7 +54,7 @@ export class Requests implements Witness {
   /** The numbers of things that occur again and again, so that their texts are made only once. */
   readonly #numbers = new Memo<object, number>()
   readonly #readEvents: readonly number[]
-  /** What each local state of a server answers to a read of each key at once. */
+  /** The count that each local state of a server shows at once for each key. */
   readonly #shown: (readonly (Count | null)[] | undefined)[] = []
   readonly #lost = this.#cause({ type: 'lost' })
 
@@ -290,7 +290,7 @@ export class Requests implements Witness {
   }
 
   onPowerCut(chain: Chain): void {
-    for (const counter of this.#counters) counter.onPowerCut(this.#ownerOf(counter) === chain)
+    for (const counter of this.#counters) if (this.#ownerOf(counter) === chain) counter.onPowerCut()
   }
 
   onMoved(): void {

@@ -1,3 +1,4 @@
+import { stopAt } from '../../board/told-run.ts'
 import type { RaceScenario } from '../../chapters/chapter.ts'
 import { changesOf, withChanges } from '../../race/changes.ts'
 import { type Conditions, LOAD_FROM_MS, lengthMsOf, type Place, RACE_MS } from '../../race/conditions.ts'
@@ -72,10 +73,7 @@ export class RacePlayer implements Clock {
 
   /** The index of the stop that was reached last. */
   get stop(): number {
-    return Math.max(
-      0,
-      this.stops.findLastIndex(({ atMs }) => atMs <= this.#wantedMs),
-    )
+    return stopAt(this.stops, this.#wantedMs)
   }
 
   get isAtStop(): boolean {

@@ -2,6 +2,7 @@
 import { lengthMsOf, PROTOCOLS } from '../../race/conditions.ts'
 import type { Lane } from '../../race/lane.ts'
 import { type Flight, membersAt, type Purpose } from '../../race/record.ts'
+import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
 
 /** A canvas. Sizes are in the pixels of the style sheet. */
 export interface Sheet {
@@ -10,11 +11,6 @@ export interface Sheet {
   readonly height: number
   readonly em: number
   readonly colours: Readonly<Record<Purpose | 'line' | 'bad', string>>
-}
-
-interface Point {
-  readonly x: number
-  readonly y: number
 }
 
 /** Edges of the boxes, as shares of the picture's height. race.css places the boxes there. */
@@ -31,10 +27,10 @@ export function drawMessages(sheet: Sheet, { record, conditions, protocol }: Lan
   const { pen, colours, em } = sheet
   const members = membersAt(record, nowMs)
   const isChain = PROTOCOLS[protocol].first === 'head'
-  const trace = (way: readonly [Point, Point, Point]) => {
+  const trace = ({ from, bend, to }: Curve) => {
     pen.beginPath()
-    pen.moveTo(way[0].x, way[0].y)
-    pen.quadraticCurveTo(way[1].x, way[1].y, way[2].x, way[2].y)
+    pen.moveTo(from.x, from.y)
+    pen.quadraticCurveTo(bend.x, bend.y, to.x, to.y)
     pen.stroke()
   }
   pen.clearRect(0, 0, sheet.width, sheet.height)
@@ -48,20 +44,13 @@ export function drawMessages(sheet: Sheet, { record, conditions, protocol }: Lan
     if (flight.arrivesMs <= nowMs) continue
     const way = wayOf(sheet, flight, conditions.replicas)
     const t = (nowMs - flight.sentMs) / (flight.arrivesMs - flight.sentMs)
-    const along = (axis: 'x' | 'y') =>
-      (1 - t) ** 2 * way[0][axis] + 2 * t * (1 - t) * way[1][axis] + t ** 2 * way[2][axis]
     trace(way)
-    mark(
-      sheet,
-      { x: along('x'), y: along('y') },
-      flight.purpose,
-      em * (flight.purpose === 'other' ? 0.2 : 0.36),
-    )
+    mark(sheet, pointOn(way, t), flight.purpose, em * (flight.purpose === 'other' ? 0.2 : 0.36))
   }
 }
 
-/** Returns the start, the control point and the end of a curve: an arc between replicas, or a line. */
-function wayOf({ width, height }: Sheet, { from, to }: Pick<Flight, 'from' | 'to'>, replicas: number) {
+/** Returns an arc between two replicas, or else a line. */
+function wayOf({ width, height }: Sheet, { from, to }: Pick<Flight, 'from' | 'to'>, replicas: number): Curve {
   const isArc = from < replicas && to < replicas
   const pointOf = (index: number): Point =>
     index < replicas
@@ -69,7 +58,7 @@ function wayOf({ width, height }: Sheet, { from, to }: Pick<Flight, 'from' | 'to
       : { x: (width * (index - replicas + 0.5)) / 2, y: height * CLIENT_TOP }
   const [a, b] = [pointOf(from), pointOf(to)]
   const lift = isArc ? height * REPLICA_TOP * (0.3 + (1.3 * Math.abs(from - to)) / (replicas - 1)) : 0
-  return [a, { x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 - lift }, b] as const
+  return { from: a, bend: { x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 - lift }, to: b }
 }
 
 /** Writes are squares, so that they differ from reads by more than their colour. */

@@ -21,7 +21,7 @@ export interface PageState {
   readonly scenario: Scenario | null
   /** The picture of a stage, counted from 0. The runner knows the stop of a board. */
   readonly picture: number
-  /** What the visitor has changed in a race (race/changes.ts). */
+  /** The visitor's changes to a race (race/changes.ts). */
   readonly changes: string
   /** The chapter's question or its answer, where one of them is shown instead of a scenario. */
   readonly quiz: 'question' | 'answer' | null
@@ -66,7 +66,7 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
 export class Page {
   readonly runner = new Runner()
   state: PageState = FIRST
-  /** What the keys of the player do. The `StopBar` that is shown sets it. */
+  /** The actions of the player's keys. The `StopBar` that is shown sets them. */
   player: { turn(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
   readonly #listeners = new Set<() => void>()
 

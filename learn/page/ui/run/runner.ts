@@ -78,7 +78,7 @@ export class Runner {
 
   /** The index of the stop that was reached last. */
   get stop(): number {
-    return this.told === null ? 0 : stopAt(this.told, this.nowMs)
+    return this.told === null ? 0 : stopAt(this.told.stops, this.nowMs)
   }
 
   get isAtStop(): boolean {
