@@ -1,4 +1,4 @@
-import { decodeEntries, packEntries } from '../protocol/codec/chain-codec.ts'
+import { decodeEntries, packEntries } from '../protocol/codec/entry-codec.ts'
 import { type Entry, entryBytes, type Position } from '../protocol/entry.ts'
 import { NO_EPOCH, NO_SEQ, type Seq } from '../protocol/ids.ts'
 

@@ -1,41 +1,38 @@
 /**
- * Encodes messages between the replicas of chains, and entries on their own. One body is for all chains that
- * two servers share. It has its family, and then for each message the chain, the kind, the epoch and the
- * other fields.
+ * Encodes messages between the replicas of chains. One body is for all chains that two servers share. It has
+ * its family, and then for each message the chain, the kind, the epoch and the other fields.
  */
 import { configFromJson, configToJson } from '../chain-config.ts'
 import type { ChainMessage, MovedItem, SnapshotSession } from '../chain-messages.ts'
 import type { Versioned } from '../commands.ts'
-import type { Entry, Origin, Position, SessionChange, Write } from '../entry.ts'
 import {
   asChainId,
   asEpoch,
   asIncarnation,
   asMillis,
-  asRequestNumber,
-  asSeq,
   asSessionId,
   type ChainId,
   type Epoch,
   type Key,
-  NO_EPOCH,
-  NO_SEQ,
-  type Seq,
-  type SessionId,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
 import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
+import { readPosition, readPresent, writePositions, writePresent } from './command-fields.ts'
 import {
-  readPosition,
-  readPresent,
-  readWriteResult,
-  writePositions,
-  writePresent,
-  writeWriteResult,
-} from './command-fields.ts'
+  beginNothing,
+  NO_ORIGIN,
+  readEntries,
+  readOrigin,
+  readSeq,
+  readWrite,
+  unreadableIn,
+  writeEntries,
+  writeOrigin,
+  writeWrite,
+} from './entry-codec.ts'
 import { beginBody, type FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, tooManyMessages, UnreadableError, unknownKind } from './fields.ts'
+import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
 
 /** A message and the chain whose replica it is for. */
 export interface ChainItem {
@@ -60,15 +57,6 @@ const KIND = {
   'slots-request': 13,
   'slots-page': 14,
 } as const satisfies Record<ChainMessage['type'], number>
-
-/** Written when an entry has no origin. Sessions start from 1, because they are the seq of an entry. */
-const NO_ORIGIN = 0
-/**
- * Bits that tell what an entry does to the table of sessions; 0: nothing. `moves`: the entry has a shift or
- * copies, which follow.
- */
-const SESSIONS = { some: 1, opens: 2, lapses: 4, owner: 8 } as const
-const MOVES = 16
 
 /**
  * Encodes the messages of a turn for one server, for any chains, into as many bodies as the receiver needs.
@@ -111,73 +99,6 @@ export function readChainItems(reader: FieldReader): ChainItem[] {
     }
   }
   return items
-}
-
-/** Position of the entry that is being read, or was read last. An error names it. */
-let begunEpoch = NO_EPOCH
-let begunSeq = NO_SEQ
-
-function beginNothing(): void {
-  begunEpoch = NO_EPOCH
-  begunSeq = NO_SEQ
-}
-
-/**
- * Adds the chain and the entry to an error of a message that could not be read. Any other error comes back as
- * it is.
- */
-export const unreadableIn = (chain: ChainId, error: unknown): unknown =>
-  error instanceof CodecError && !(error instanceof UnreadableError)
-    ? new UnreadableError(chain, begunSeq, error)
-    : error
-
-/** Encodes entries one after the other, as a log stores them. */
-export function encodeEntries(entries: readonly Entry[]): Uint8Array {
-  const to = beginBody()
-  for (const entry of entries) writeEntry(to, entry)
-  return to.end()
-}
-
-/**
- * Encodes entries like `encodeEntries`, and tells where each of them ends. The bytes share memory with
- * nothing else.
- */
-export function packEntries(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
-  const to = beginBody()
-  const ends: number[] = []
-  for (const entry of entries) {
-    writeEntry(to, entry)
-    ends.push(to.length)
-  }
-  return { bytes: to.end().slice(), ends }
-}
-
-/** @throws {CodecError} the bytes were not made by `encodeEntries`. */
-export function decodeEntries(bytes: Uint8Array): Entry[] {
-  const reader = new FieldReader(bytes)
-  const entries: Entry[] = []
-  while (!reader.done) entries.push(readEntry(reader))
-  return entries
-}
-
-/**
- * Decodes a record of a log: the entries before the first unreadable one, and the position of that one.
- * Nothing after it can be read, because nobody knows where it ends.
- */
-export function decodeReadable(bytes: Uint8Array): {
-  readonly entries: readonly Entry[]
-  readonly unread: (Position & { readonly reason: string }) | null
-} {
-  const reader = new FieldReader(bytes)
-  const entries: Entry[] = []
-  beginNothing()
-  try {
-    while (!reader.done) entries.push(readEntry(reader))
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error
-    return { entries, unread: { epoch: begunEpoch, seq: begunSeq, reason: error.message } }
-  }
-  return { entries, unread: null }
 }
 
 function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
@@ -254,7 +175,7 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
   writePositions(to, message.previous)
   writeCounts(to, message.upstreamDurable, message.commit)
   to.millis(message.sentAt)
-  to.list(message.entries, writeEntry)
+  writeEntries(to, message.entries)
 }
 
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {
@@ -333,8 +254,6 @@ function readChainMessage(reader: FieldReader): ChainMessage {
   }
 }
 
-const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
-
 function writeCounts(to: FieldWriter, ...counts: number[]): void {
   for (const count of counts) to.count(count)
 }
@@ -345,7 +264,7 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
   const upstreamDurable = readSeq(reader)
   const commit = readSeq(reader)
   const sentAt = reader.millis()
-  const entries = reader.list(readEntry)
+  const entries = readEntries(reader)
   return { type: 'append', epoch, attempt, previous, entries, upstreamDurable, commit, sentAt }
 }
 
@@ -414,100 +333,3 @@ function readSnapshotSession(reader: FieldReader): SnapshotSession {
   })
   return { session, owner, lastSeq, origins }
 }
-
-function writeEntry(to: FieldWriter, entry: Entry): void {
-  to.count(entry.epoch)
-  to.count(entry.seq)
-  if (entry.origin === null) to.count(NO_ORIGIN)
-  else writeOrigin(to, entry.origin)
-  writeSessionChange(to, entry)
-  to.list(entry.writes, writeWrite)
-}
-
-function readEntry(reader: FieldReader): Entry {
-  const epoch = asEpoch(reader.count())
-  const seq = readSeq(reader)
-  begunEpoch = epoch
-  begunSeq = seq
-  const origin = readOrigin(reader)
-  const changes = readSessionChange(reader)
-  const writes = reader.list(readWrite)
-  // Nearly every entry: copying fields by `...` allocates more.
-  if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
-  return { epoch, seq, origin, writes, ...changes }
-}
-
-function writeOrigin(to: FieldWriter, origin: Origin): void {
-  to.count(origin.session)
-  to.count(origin.requestNumber)
-  to.count(origin.answeredBelow)
-  writeWriteResult(to, origin.result)
-}
-
-function readOrigin(reader: FieldReader): Origin | null {
-  const session = reader.count()
-  if (session === NO_ORIGIN) return null
-  return {
-    session: asSessionId(session),
-    requestNumber: asRequestNumber(reader.count()),
-    answeredBelow: asRequestNumber(reader.count()),
-    result: readWriteResult(reader),
-  }
-}
-
-function writeWrite(to: FieldWriter, write: Write): void {
-  to.key(write.key)
-  to.bytesOrNull(write.value)
-  to.millis(write.expiresAtWallMs)
-}
-
-const readWrite = (reader: FieldReader): Write => ({
-  key: reader.key(),
-  value: reader.bytesOrNull(),
-  expiresAtWallMs: reader.millis(),
-})
-
-type EntryChanges = Pick<Entry, 'sessions' | 'shift' | 'copied'>
-
-function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: EntryChanges): void {
-  const moves = shift === 0 && copied === undefined ? 0 : MOVES
-  if (sessions === null) to.byte(moves)
-  else {
-    const { opens = false, lapses = null, owner = null } = sessions
-    const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (lapses === null ? 0 : SESSIONS.lapses)
-    to.byte(moves | bits | (owner === null ? 0 : SESSIONS.owner))
-    if (owner !== null) to.text(owner)
-    if (lapses !== null) to.list(lapses, writeSessionId)
-  }
-  if (moves === 0) return
-  to.count(shift)
-  to.flag(copied !== undefined)
-  if (copied !== undefined) to.list(copied, (_, version) => to.count(version))
-}
-
-function readSessionChange(reader: FieldReader): EntryChanges {
-  const bits = reader.byte()
-  if (bits === 0) return NO_CHANGES
-  if (bits > 31) return unknownKind('session change', bits)
-  const sessions: SessionChange | null =
-    (bits & SESSIONS.some) === 0
-      ? null
-      : {
-          ...((bits & SESSIONS.owner) !== 0 && { owner: reader.text() }),
-          ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
-          ...((bits & SESSIONS.lapses) !== 0 && { lapses: reader.list(readSessionId) }),
-        }
-  if ((bits & MOVES) === 0) return { sessions }
-  const shift = reader.count()
-  return {
-    sessions,
-    ...(shift > 0 && { shift }),
-    ...(reader.flag() && { copied: reader.list(readSeq) }),
-  }
-}
-
-const NO_CHANGES: EntryChanges = { sessions: null }
-
-const writeSessionId = (to: FieldWriter, session: SessionId): void => to.count(session)
-
-const readSessionId = (reader: FieldReader): SessionId => asSessionId(reader.count())

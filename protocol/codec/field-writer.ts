@@ -139,13 +139,13 @@ export class FieldWriter {
 
   bytes(value: Uint8Array): void {
     this.count(value.length)
-    this.#copy(value)
+    this.copy(value)
   }
 
   bytesOrNull(value: Uint8Array | null): void {
     if (value === null) return this.byte(0)
     this.count(value.length + 1)
-    this.#copy(value)
+    this.copy(value)
   }
 
   list<Item>(items: readonly Item[], writeItem: (writer: FieldWriter, item: Item) => void): void {
@@ -154,7 +154,8 @@ export class FieldWriter {
     for (const item of items) writeItem(this, item)
   }
 
-  #copy(value: Uint8Array): void {
+  /** Writes bytes as they are, without their length. */
+  copy(value: Uint8Array): void {
     const { length } = value
     this.#makeRoom(length)
     if (length > SHORT_BYTES) this.#bytes.set(value, this.#at)
@@ -166,11 +167,11 @@ export class FieldWriter {
     if (this.#at + bytes > this.#bytes.length) this.#move(bytes)
   }
 
-  /** Moves this body to memory of its own. Each time that it grows further, it gets twice as much. */
+  /** Moves this body to memory of its own, with room for as much again as it had before these bytes. */
   #move(bytes: number): void {
     const used = this.#at - this.#start
     const needed = used + bytes
-    const memory = new Uint8Array(needed <= CHUNK_BYTES / 2 ? CHUNK_BYTES : 2 * needed)
+    const memory = new Uint8Array(needed <= CHUNK_BYTES / 2 ? CHUNK_BYTES : needed + used + CHUNK_BYTES)
     memory.set(this.#bytes.subarray(this.#start, this.#at))
     this.#useMemory(memory, used)
   }

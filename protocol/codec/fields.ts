@@ -33,10 +33,11 @@ export function unknownKind(what: string, kind: number): never {
   throw new CodecError(`unknown ${what} kind ${kind}`)
 }
 
-/** Up to this length, a loop copies keys and values faster than a view and a call. */
+/** Keys and names up to this length are read in a faster way. */
 const SHORT_BYTES = 64
 /** Most characters that `String.fromCharCode` gets at once. */
 const CHARACTERS_MAX = 4096
+const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
 /** The last name of each length. Nearly all bodies name the same cluster and the same chain. */
@@ -47,7 +48,6 @@ export class FieldReader {
   readonly #bytes: Uint8Array
   readonly #view: DataView
   #at = 0
-  /** Number of items of all lists so far. */
   #items = 0
 
   constructor(body: Uint8Array) {
@@ -60,6 +60,21 @@ export class FieldReader {
 
   get done(): boolean {
     return this.#at >= this.#bytes.length
+  }
+
+  /** Number of bytes that have been read. */
+  get at(): number {
+    return this.#at
+  }
+
+  /** Number of items of all lists so far. */
+  get items(): number {
+    return this.#items
+  }
+
+  /** Returns a view of the bytes that have been read since `at` had this value. */
+  since(at: number): Uint8Array {
+    return this.#bytes.subarray(at, this.#at)
   }
 
   byte(): number {
@@ -143,28 +158,38 @@ export class FieldReader {
     return name
   }
 
-  /**
-   * Copies bytes, because they live longer than the socket's buffer and must not keep a whole batch in
-   * memory.
-   */
   bytes(): Uint8Array {
-    const length = this.count()
-    return keep(this.#bytes, this.#take(length), length)
+    return this.#keep(this.count())
   }
 
   bytesOrNull(): Uint8Array | null {
     const length = this.count() - 1
-    return length < 0 ? null : keep(this.#bytes, this.#take(length), length)
+    return length < 0 ? null : this.#keep(length)
   }
 
   /**
-   * Reads a length and then that many items. Each has at least one byte, so a false length allocates nothing.
+   * Copies bytes, because they live longer than the socket's buffer and must not keep a whole batch in
+   * memory. A large value that fills nearly all of that memory stays where it is.
    */
-  list<Item>(readItem: (reader: FieldReader) => Item): Item[] {
+  #keep(length: number): Uint8Array {
+    const at = this.#take(length)
+    if (length <= SLAB_BYTES / 4) return copySmall(this.#view, at, length)
+    const isAlone = length >= LARGE_BYTES && length > 0.9 * this.#bytes.buffer.byteLength
+    return isAlone ? this.#bytes.subarray(at, at + length) : this.#bytes.slice(at, at + length)
+  }
+
+  /** Reads the length of a list. Each item has at least one byte, so a false length allocates nothing. */
+  listLength(): number {
     const length = this.count()
     if (length > this.#bytes.length - this.#at) return this.#refuse('a list that long')
     this.#items += length
     if (this.#items > BODY_ITEMS_MAX) throw new CodecError(`a body of more than ${BODY_ITEMS_MAX} items`)
+    return length
+  }
+
+  /** Reads a length and then that many items. */
+  list<Item>(readItem: (reader: FieldReader) => Item): Item[] {
+    const length = this.listLength()
     // A first `push` would allocate room for sixteen more items, and keep it.
     if (length === 1) return [readItem(this)]
     const items: Item[] = []
@@ -194,63 +219,45 @@ function isAscii(text: string): boolean {
   return true
 }
 
-/** Decodes eight characters at a time, which is twice as fast as one by one or as the array's own way. */
+/** An array for the characters of a short key of each length. */
+const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from({ length }, () => 0))
+
+/** Makes a key in one call. A string made of pieces would be copied when a Map first looks at it. */
 function latin1(bytes: Uint8Array, from: number, end: number): string {
-  if (end - from > SHORT_BYTES) return longLatin1(bytes, from, end)
-  const code = (at: number) => bytes[at] as number
-  let text = ''
-  let at = from
-  for (; at + 8 <= end; at += 8)
-    text += fromCharCode(
-      code(at),
-      code(at + 1),
-      code(at + 2),
-      code(at + 3),
-      code(at + 4),
-      code(at + 5),
-      code(at + 6),
-      code(at + 7),
-    )
-  if (at + 4 <= end) {
-    text += fromCharCode(code(at), code(at + 1), code(at + 2), code(at + 3))
-    at += 4
-  }
-  switch (end - at) {
-    case 3:
-      return text + fromCharCode(code(at), code(at + 1), code(at + 2))
-    case 2:
-      return text + fromCharCode(code(at), code(at + 1))
-    case 1:
-      return text + fromCharCode(code(at))
-    default:
-      return text
-  }
+  const codes = codesByLength[end - from]
+  if (codes === undefined) return longLatin1(bytes, from, end)
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[from + i] as number
+  return fromCharCode.apply(null, codes)
 }
 
 function longLatin1(bytes: Uint8Array, from: number, end: number): string {
   let text = ''
   for (let at = from; at < end; at += CHARACTERS_MAX)
-    text += fromCharCode(...bytes.subarray(at, Math.min(end, at + CHARACTERS_MAX)))
+    text += Reflect.apply(fromCharCode, null, bytes.subarray(at, Math.min(end, at + CHARACTERS_MAX)))
   return text
 }
 
-/** One value that is kept holds at most this much memory. */
+/** One small value that is kept holds at most this much memory. */
 const SLAB_BYTES = 2048
-let slab = new Uint8Array(SLAB_BYTES)
+let slab = new ArrayBuffer(SLAB_BYTES)
+let slabView = new DataView(slab)
 let slabUsed = 0
 
 /**
- * Copies a value. Small ones share memory, because an ArrayBuffer for each would cost more than the rest of
+ * Copies a small value. They share memory, because an ArrayBuffer for each would cost more than the rest of
  * an entry.
  */
-function keep(bytes: Uint8Array, at: number, length: number): Uint8Array {
-  if (length > SLAB_BYTES / 4) return bytes.slice(at, at + length)
+function copySmall(body: DataView, at: number, length: number): Uint8Array {
   if (slabUsed + length > SLAB_BYTES) {
-    slab = new Uint8Array(SLAB_BYTES)
+    slab = new ArrayBuffer(SLAB_BYTES)
+    slabView = new DataView(slab)
     slabUsed = 0
   }
-  if (length > SHORT_BYTES) slab.set(bytes.subarray(at, at + length), slabUsed)
-  else for (let i = 0; i < length; i++) slab[slabUsed + i] = bytes[at + i] as number
+  const view = slabView
+  const start = slabUsed
+  let i = 0
+  for (; i + 4 <= length; i += 4) view.setInt32(start + i, body.getInt32(at + i, true), true)
+  for (; i < length; i++) view.setUint8(start + i, body.getUint8(at + i))
   slabUsed += length
-  return new Uint8Array(slab.buffer, slabUsed - length, length)
+  return new Uint8Array(slab, start, length)
 }

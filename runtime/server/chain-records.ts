@@ -1,6 +1,6 @@
 /** Encodes the records of chains for the one log: a type, the name of the chain, and the content. */
 import type { LogRecord } from '../../chain/events.ts'
-import { decodeReadable, encodeEntries } from '../../protocol/codec/chain-codec.ts'
+import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import { emptyEntry, type Position } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'

@@ -1,5 +1,5 @@
 import type { LogRecord } from '../../chain/events.ts'
-import { encodeEntries } from '../../protocol/codec/chain-codec.ts'
+import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { FsyncPolicy, Wal } from '../storage/wal/wal.ts'

@@ -4,7 +4,7 @@
  */
 import type { Replica } from '../../chain/state.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { unreadableIn } from '../../protocol/codec/chain-codec.ts'
+import { unreadableIn } from '../../protocol/codec/entry-codec.ts'
 import {
   type Append,
   decodeFanOut,

@@ -2,18 +2,14 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import { decodeBatch } from '../../../protocol/codec/batch.ts'
-import {
-  decodeChainBatch,
-  decodeEntries,
-  encodeChainBatch,
-  encodeEntries,
-} from '../../../protocol/codec/chain-codec.ts'
+import { decodeChainBatch, encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
   decodeServerBatch,
   encodeClientBatch,
   encodeServerBatch,
 } from '../../../protocol/codec/client-codec.ts'
+import { decodeEntries, encodeEntries } from '../../../protocol/codec/entry-codec.ts'
 import { beginBody } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'

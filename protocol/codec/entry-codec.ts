@@ -1,0 +1,230 @@
+/** Encodes the entries of a chain. They have the same bytes in an append and in the log. */
+import type { Entry, Origin, Position, SessionChange, Write } from '../entry.ts'
+import {
+  asEpoch,
+  asRequestNumber,
+  asSeq,
+  asSessionId,
+  type ChainId,
+  NO_EPOCH,
+  NO_SEQ,
+  type Seq,
+  type SessionId,
+} from '../ids.ts'
+import { readWriteResult, writeWriteResult } from './command-fields.ts'
+import { beginBody, FieldWriter } from './field-writer.ts'
+import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.ts'
+
+/** Written when an entry has no origin. Sessions start from 1, because they are the seq of an entry. */
+export const NO_ORIGIN = 0
+/**
+ * Bits that tell what an entry does to the table of sessions; 0: nothing. `moves`: the entry has a shift or
+ * copies, which follow.
+ */
+const SESSIONS = { some: 1, opens: 2, lapses: 4, owner: 8 } as const
+const MOVES = 16
+
+/** Position of the entry that is being read, or was read last. An error names it. */
+let begunEpoch = NO_EPOCH
+let begunSeq = NO_SEQ
+
+export function beginNothing(): void {
+  begunEpoch = NO_EPOCH
+  begunSeq = NO_SEQ
+}
+
+/**
+ * Adds the chain and the entry to an error of a message that could not be read. Any other error comes back as
+ * it is.
+ */
+export const unreadableIn = (chain: ChainId, error: unknown): unknown =>
+  error instanceof CodecError && !(error instanceof UnreadableError)
+    ? new UnreadableError(chain, begunSeq, error)
+    : error
+
+interface EncodedEntries {
+  readonly entries: readonly Entry[]
+  readonly bytes: Uint8Array
+  /** Number of items of the lists inside the entries. */
+  readonly items: number
+}
+
+/**
+ * The entries that were read or encoded last. A replica passes on and logs the very entries that it has just
+ * received, so as a rule only the head encodes them, and only once.
+ */
+let last: EncodedEntries = { entries: [], bytes: new Uint8Array(0), items: 0 }
+/** Entries are encoded while the body of their append is open, so they need a writer of their own. */
+const writer = new FieldWriter()
+
+function encoded(entries: readonly Entry[]): EncodedEntries {
+  const known = last.entries
+  if (entries.length === known.length && entries.every((entry, i) => entry === known[i])) return last
+  writer.begin()
+  for (const entry of entries) writeEntry(writer, entry)
+  last = { entries: entries.slice(), bytes: writer.end(), items: writer.items }
+  return last
+}
+
+/** Encodes entries one after the other, as a log stores them. Nobody may write to the result. */
+export const encodeEntries = (entries: readonly Entry[]): Uint8Array => encoded(entries).bytes
+
+/** Writes entries as a list. */
+export function writeEntries(to: FieldWriter, entries: readonly Entry[]): void {
+  to.count(entries.length)
+  if (entries.length === 0) return
+  const { bytes, items } = encoded(entries)
+  to.items += entries.length + items
+  to.copy(bytes)
+}
+
+/** Reads a list of entries. Nobody may write to the body afterwards. */
+export function readEntries(reader: FieldReader): readonly Entry[] {
+  const length = reader.listLength()
+  const { at, items } = reader
+  const entries: Entry[] = []
+  for (let i = 0; i < length; i++) entries.push(readEntry(reader))
+  if (length > 0) last = { entries, bytes: reader.since(at), items: reader.items - items }
+  return entries
+}
+
+/**
+ * Encodes entries like `encodeEntries`, and tells where each of them ends. The bytes share memory with
+ * nothing else.
+ */
+export function packEntries(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
+  const to = beginBody()
+  const ends: number[] = []
+  for (const entry of entries) {
+    writeEntry(to, entry)
+    ends.push(to.length)
+  }
+  return { bytes: to.end().slice(), ends }
+}
+
+/** @throws {CodecError} the bytes were not made by `encodeEntries`. */
+export function decodeEntries(bytes: Uint8Array): Entry[] {
+  const reader = new FieldReader(bytes)
+  const entries: Entry[] = []
+  while (!reader.done) entries.push(readEntry(reader))
+  return entries
+}
+
+/**
+ * Decodes a record of a log: the entries before the first unreadable one, and the position of that one.
+ * Nothing after it can be read, because nobody knows where it ends.
+ */
+export function decodeReadable(bytes: Uint8Array): {
+  readonly entries: readonly Entry[]
+  readonly unread: (Position & { readonly reason: string }) | null
+} {
+  const reader = new FieldReader(bytes)
+  const entries: Entry[] = []
+  beginNothing()
+  try {
+    while (!reader.done) entries.push(readEntry(reader))
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    return { entries, unread: { epoch: begunEpoch, seq: begunSeq, reason: error.message } }
+  }
+  return { entries, unread: null }
+}
+
+export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
+
+function writeEntry(to: FieldWriter, entry: Entry): void {
+  to.count(entry.epoch)
+  to.count(entry.seq)
+  if (entry.origin === null) to.count(NO_ORIGIN)
+  else writeOrigin(to, entry.origin)
+  writeSessionChange(to, entry)
+  to.list(entry.writes, writeWrite)
+}
+
+function readEntry(reader: FieldReader): Entry {
+  const epoch = asEpoch(reader.count())
+  const seq = readSeq(reader)
+  begunEpoch = epoch
+  begunSeq = seq
+  const origin = readOrigin(reader)
+  const changes = readSessionChange(reader)
+  const writes = reader.list(readWrite)
+  // Nearly every entry: copying fields by `...` allocates more.
+  if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
+  return { epoch, seq, origin, writes, ...changes }
+}
+
+export function writeOrigin(to: FieldWriter, origin: Origin): void {
+  to.count(origin.session)
+  to.count(origin.requestNumber)
+  to.count(origin.answeredBelow)
+  writeWriteResult(to, origin.result)
+}
+
+export function readOrigin(reader: FieldReader): Origin | null {
+  const session = reader.count()
+  if (session === NO_ORIGIN) return null
+  return {
+    session: asSessionId(session),
+    requestNumber: asRequestNumber(reader.count()),
+    answeredBelow: asRequestNumber(reader.count()),
+    result: readWriteResult(reader),
+  }
+}
+
+export function writeWrite(to: FieldWriter, write: Write): void {
+  to.key(write.key)
+  to.bytesOrNull(write.value)
+  to.millis(write.expiresAtWallMs)
+}
+
+export const readWrite = (reader: FieldReader): Write => ({
+  key: reader.key(),
+  value: reader.bytesOrNull(),
+  expiresAtWallMs: reader.millis(),
+})
+
+type EntryChanges = Pick<Entry, 'sessions' | 'shift' | 'copied'>
+
+function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: EntryChanges): void {
+  const moves = shift === 0 && copied === undefined ? 0 : MOVES
+  if (sessions === null) to.byte(moves)
+  else {
+    const { opens = false, lapses = null, owner = null } = sessions
+    const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (lapses === null ? 0 : SESSIONS.lapses)
+    to.byte(moves | bits | (owner === null ? 0 : SESSIONS.owner))
+    if (owner !== null) to.text(owner)
+    if (lapses !== null) to.list(lapses, writeSessionId)
+  }
+  if (moves === 0) return
+  to.count(shift)
+  to.flag(copied !== undefined)
+  if (copied !== undefined) to.list(copied, (_, version) => to.count(version))
+}
+
+function readSessionChange(reader: FieldReader): EntryChanges {
+  const bits = reader.byte()
+  if (bits === 0) return NO_CHANGES
+  if (bits > 31) return unknownKind('session change', bits)
+  const sessions: SessionChange | null =
+    (bits & SESSIONS.some) === 0
+      ? null
+      : {
+          ...((bits & SESSIONS.owner) !== 0 && { owner: reader.text() }),
+          ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
+          ...((bits & SESSIONS.lapses) !== 0 && { lapses: reader.list(readSessionId) }),
+        }
+  if ((bits & MOVES) === 0) return { sessions }
+  const shift = reader.count()
+  return {
+    sessions,
+    ...(shift > 0 && { shift }),
+    ...(reader.flag() && { copied: reader.list(readSeq) }),
+  }
+}
+
+const NO_CHANGES: EntryChanges = { sessions: null }
+
+const writeSessionId = (to: FieldWriter, session: SessionId): void => to.count(session)
+
+const readSessionId = (reader: FieldReader): SessionId => asSessionId(reader.count())
