@@ -2,6 +2,7 @@ import { OPERATORS } from '../protocol/access.ts'
 import { isReserved } from '../protocol/collections.ts'
 import {
   type Entry,
+  emptyEntry,
   entryBytes,
   type Position,
   resultBytes,
@@ -32,10 +33,13 @@ export interface DirtyVersion {
 }
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+/** Takes the place of an entry that is no longer held, so that its values can be freed. */
+const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
 
 /**
  * The part of a chain's log that a replica keeps in memory. It holds everything above `commit` (dirty), and
- * below it what a successor or joiner may still lack. Dirty entries are indexed by key and by request.
+ * below it what a successor or joiner may still lack. Dirty entries are indexed by key and by request, but
+ * only when somebody asks: only the head looks for requests, and many entries commit before a read comes.
  */
 export class Log {
   /** The oldest entries, all clean, in packs of `KEPT_TOGETHER`. */
@@ -45,6 +49,8 @@ export class Log {
    * later.
    */
   #entries: Entry[] = []
+  /** When each of `#entries` reached this replica. */
+  #receivedAt: Millis[] = []
   #skip = 0
   /** Position of the entry before the first one of `#entries`. */
   #front: Position = EMPTY
@@ -62,10 +68,13 @@ export class Log {
   cleanShift: number | null = null
   /** Whether any entry was ever added that has a part of a collection. */
   hasParts = false
+  /** The dirty entries up to these seqs are in the index of keys, and in that of requests. */
+  #keysUpTo = 0
+  #requestsUpTo = 0
   /** Nearly every dirty key has a single dirty version, and an array for each would be most of this index. */
   readonly #dirtyKeys = new ShortLivedMap<Key, DirtyVersion | DirtyVersion[]>()
-  readonly #dirtyRequests = new Map<SessionId, ShortLivedMap<RequestNumber, Seq>>()
-  readonly #dirtyResultBytes = new Map<SessionId, number>()
+  readonly #dirtyRequests = new ShortLivedMap<SessionId, ShortLivedMap<RequestNumber, Seq>>()
+  readonly #dirtyResultBytes = new ShortLivedMap<SessionId, number>()
   readonly #dirtyOpens = new Map<SessionId, string>()
   readonly #dirtyOpensOf = new Map<string, number>()
   readonly #dirtyLapses = new Set<SessionId>()
@@ -120,32 +129,58 @@ export class Log {
   push(entry: Entry, receivedAt: Millis): void {
     if (entry.seq !== this.last + 1) throw new RangeError(`log: entry ${entry.seq} behind ${this.last}`)
     this.#entries.push(entry)
+    this.#receivedAt.push(receivedAt)
     const bytes = entryBytes(entry)
     this.#bytes += bytes
     this.#dirtyBytes += bytes
     this.addedBytes += bytes
-    this.#indexEntry(entry, receivedAt)
+    for (const { key } of entry.writes) this.hasParts ||= isReserved(key)
+    this.#indexSessions(entry)
   }
 
-  #indexEntry(entry: Entry, receivedAt: Millis): void {
-    let i = 0
-    for (const write of entry.writes)
-      this.#indexWrite({ seq: entry.seq, version: versionOfWrite(entry, i++), write, receivedAt })
-    this.#indexRequest(entry)
+  /** Returns the place in `#entries` of the first dirty entry above a seq. */
+  #firstDirtyAbove(seq: number): number {
+    return this.#skip + Math.max(seq, this.#commit.seq) - this.#front.seq
+  }
+
+  /** Brings the index of keys up to date, and returns it. */
+  #byKey() {
+    for (let at = this.#firstDirtyAbove(this.#keysUpTo); at < this.#entries.length; at++) {
+      const entry = this.#entries[at] as Entry
+      const receivedAt = this.#receivedAt[at] as Millis
+      let i = 0
+      for (const write of entry.writes)
+        this.#indexWrite({ seq: entry.seq, version: versionOfWrite(entry, i++), write, receivedAt })
+      this.#keysUpTo = entry.seq
+    }
+    return this.#dirtyKeys
+  }
+
+  /** Brings the index of requests up to date, and returns it. */
+  #byRequest() {
+    for (let at = this.#firstDirtyAbove(this.#requestsUpTo); at < this.#entries.length; at++) {
+      const entry = this.#entries[at] as Entry
+      this.#indexRequest(entry)
+      this.#requestsUpTo = entry.seq
+    }
+    return this.#dirtyRequests
   }
 
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
-    this.hasParts ||= isReserved(key)
     const versions = this.#dirtyKeys.get(key)
     if (versions === undefined) this.#dirtyKeys.set(key, version)
     else if (Array.isArray(versions)) versions.push(version)
     else this.#dirtyKeys.set(key, [versions, version])
   }
 
+  #indexSessions({ seq, sessions }: Entry): void {
+    if (sessions === null) return
+    if (sessions.opens) this.#indexOpening(seq, sessions.owner ?? OPERATORS)
+    for (const session of sessions.lapses ?? []) this.#dirtyLapses.add(session)
+  }
+
   #indexRequest(entry: Entry): void {
-    if (entry.sessions?.opens) this.#indexOpening(entry.seq, entry.sessions.owner ?? OPERATORS)
-    for (const session of entry.sessions?.lapses ?? []) this.#dirtyLapses.add(session)
     if (entry.origin === null) return
     const { session, requestNumber } = entry.origin
     const requests = this.#dirtyRequests.get(session) ?? new ShortLivedMap()
@@ -182,14 +217,15 @@ export class Log {
     this.#commit = { epoch: entry.epoch, seq: entry.seq }
     this.cleanShift = entry.shift ?? 0
     this.#dirtyBytes -= entryBytes(entry)
-    for (const write of entry.writes) {
-      const versions = this.#dirtyKeys.get(write.key)
-      if (Array.isArray(versions) && versions.length > 1) versions.shift()
-      else this.#dirtyKeys.delete(write.key)
-    }
+    if (entry.seq <= this.#keysUpTo)
+      for (const write of entry.writes) {
+        const versions = this.#dirtyKeys.get(write.key)
+        if (Array.isArray(versions) && versions.length > 1) versions.shift()
+        else this.#dirtyKeys.delete(write.key)
+      }
     if (entry.sessions?.opens) this.#forgetOpening(entry.seq as number as SessionId)
-    for (const session of entry.sessions?.lapses ?? []) this.#dirtyLapses.delete(session)
-    if (entry.origin !== null) {
+    if (entry.sessions?.lapses) for (const session of entry.sessions.lapses) this.#dirtyLapses.delete(session)
+    if (entry.origin !== null && entry.seq <= this.#requestsUpTo) {
       const requests = this.#dirtyRequests.get(entry.origin.session)
       requests?.delete(entry.origin.requestNumber)
       this.#countResult(entry.origin.session, -resultBytes(entry.origin.result))
@@ -203,19 +239,11 @@ export class Log {
     if (to < this.#commit.seq) throw new RangeError(`log: truncate to ${to} below commit ${this.#commit.seq}`)
     const dirty = this.#entries.splice(this.#skip + to - this.#front.seq)
     for (const entry of dirty) this.#bytes -= entryBytes(entry)
-    const kept: Entry[] = []
-    for (let seq = this.#commit.seq + 1; seq <= to; seq++) {
-      const entry = this.entryAt(asSeq(seq))
-      if (entry !== null) kept.push(entry)
-    }
-    const receivedAt = new Map(
-      [...this.#dirtyKeys.values()].flat().map((version) => [version.seq, version.receivedAt]),
-    )
+    this.#receivedAt.length = this.#entries.length
     this.#clearDirty()
-    for (const entry of kept) {
-      const at = receivedAt.get(entry.seq) ?? (0 as Millis)
+    for (const entry of this.#entries.slice(this.#firstDirtyAbove(0))) {
       this.#dirtyBytes += entryBytes(entry)
-      this.#indexEntry(entry, at)
+      this.#indexSessions(entry)
     }
   }
 
@@ -223,6 +251,7 @@ export class Log {
   reset(base: Position): void {
     this.#kept = []
     this.#entries = []
+    this.#receivedAt = []
     this.#skip = 0
     this.#bytes = 0
     this.#front = base
@@ -234,6 +263,8 @@ export class Log {
 
   #clearDirty(): void {
     this.#dirtyBytes = 0
+    this.#keysUpTo = 0
+    this.#requestsUpTo = 0
     this.#dirtyKeys.clear()
     this.#dirtyRequests.clear()
     this.#dirtyResultBytes.clear()
@@ -260,7 +291,7 @@ export class Log {
       if (entry === undefined) break
       this.#bytes -= entryBytes(entry)
       this.#base = this.#front = { epoch: entry.epoch, seq: entry.seq }
-      this.#skip++
+      this.#entries[this.#skip++] = GONE
     }
     this.#cut()
   }
@@ -269,6 +300,7 @@ export class Log {
     const kept = new KeptEntries(this.#entries.slice(this.#skip, this.#skip + KEPT_TOGETHER))
     this.#kept.push(kept)
     this.#front = kept.last
+    this.#entries.fill(GONE, this.#skip, this.#skip + KEPT_TOGETHER)
     this.#skip += KEPT_TOGETHER
   }
 
@@ -276,34 +308,35 @@ export class Log {
   #cut(): void {
     if (this.#skip <= 1024 || this.#skip <= this.#entries.length / 8) return
     this.#entries = this.#entries.slice(this.#skip)
+    this.#receivedAt = this.#receivedAt.slice(this.#skip)
     this.#skip = 0
   }
 
   /** Dirty versions of a key, oldest first; null where it is clean. */
   dirtyVersions(key: Key): readonly DirtyVersion[] | null {
-    const versions = this.#dirtyKeys.get(key)
+    const versions = this.#byKey().get(key)
     return versions === undefined ? null : Array.isArray(versions) ? versions : [versions]
   }
   newestDirtyVersion(key: Key): DirtyVersion | null {
-    const versions = this.#dirtyKeys.get(key)
+    const versions = this.#byKey().get(key)
     return (Array.isArray(versions) ? versions.at(-1) : versions) ?? null
   }
   isDirty(key: Key): boolean {
-    return this.#dirtyKeys.has(key)
+    return this.#byKey().has(key)
   }
   get hasDirtyKeys(): boolean {
-    return this.#dirtyKeys.size > 0
+    return this.#byKey().size > 0
   }
   dirtyKeys(): IterableIterator<Key> {
-    return this.#dirtyKeys.keys()
+    return this.#byKey().keys()
   }
   /** Seq of the dirty entry that answers this request, or null. */
   dirtyRequest(session: SessionId, requestNumber: RequestNumber): Seq | null {
-    return this.#dirtyRequests.get(session)?.get(requestNumber) ?? null
+    return this.#byRequest().get(session)?.get(requestNumber) ?? null
   }
   /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
   dirtyResults(session: SessionId): { readonly count: number; readonly bytes: number } {
-    const count = this.#dirtyRequests.get(session)?.size ?? 0
+    const count = this.#byRequest().get(session)?.size ?? 0
     return { count, bytes: this.#dirtyResultBytes.get(session) ?? 0 }
   }
   lapsesSession(session: SessionId): boolean {

@@ -379,7 +379,8 @@ export class SessionTable {
         onTouched?.(session)
       }
     }
-    for (const lapsed of sessions?.lapses ?? []) {
+    if (sessions?.lapses === undefined) return
+    for (const lapsed of sessions.lapses) {
       this.#delete(lapsed)
       onTouched?.(lapsed)
     }

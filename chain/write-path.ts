@@ -192,7 +192,8 @@ function refuseFullSession(
   clean: SessionResults | null,
 ): Failure | null {
   const dirty = log.dirtyResults(session)
-  const [count, bytes] = [(clean?.count ?? 0) + dirty.count, (clean?.bytes ?? 0) + dirty.bytes]
+  const count = (clean?.count ?? 0) + dirty.count
+  const bytes = (clean?.bytes ?? 0) + dirty.bytes
   const isFull = count >= limits.sessionResultsMax || bytes >= limits.sessionResultBytesMax
   if (!isFull || requestNumber === answeredBelow) return null
   return failure(

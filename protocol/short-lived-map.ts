@@ -35,6 +35,7 @@ export class ShortLivedMap<Key, Value> {
   }
 
   clear(): void {
+    if (this.#map.size === 0) return
     this.#map = new Map()
     this.#insertions = 0
   }

@@ -230,7 +230,7 @@ export class ClientDoor {
   }
 
   endTurn(): void {
-    this.#redirected.clear()
+    if (this.#redirected.size > 0) this.#redirected.clear()
     this.#statusOfTurn = null
   }
 

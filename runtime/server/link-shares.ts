@@ -70,6 +70,7 @@ export class LinkShares {
   next(): ChainId | null {
     for (const link of this.#links.values()) {
       link.turn = null
+      if (link.waiting.size === 0) continue
       const [chain] = link.waiting
       if (chain === undefined || link.bytes >= this.#bytesMax) continue
       link.waiting.delete(chain)

@@ -78,7 +78,7 @@ export class Outgoing {
   flush(): void {
     for (const pile of this.#toServers.take()) this.#sendServer(pile)
     for (const pile of this.#toClients.take()) this.#sendClient(pile)
-    this.#refused.clear()
+    if (this.#refused.size > 0) this.#refused.clear()
     this.carrier.flush()
   }
 

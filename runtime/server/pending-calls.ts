@@ -1,5 +1,6 @@
 import type { Principal } from '../../protocol/access.ts'
 import { asRequestId, type RequestId } from '../../protocol/ids.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { RequestKind } from './door-times.ts'
 
 /** A request that a replica will answer. */
@@ -32,8 +33,8 @@ const PLACES = 4096
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(PLACES).fill(null)
   /** Requests whose place in the ring was still taken. */
-  readonly #others = new Map<RequestId, PendingCall>()
-  readonly #users = new Map<Principal, number>()
+  readonly #others = new ShortLivedMap<RequestId, PendingCall>()
+  readonly #users = new ShortLivedMap<Principal, number>()
   #requests = 0
   #count = 0
 

@@ -1,4 +1,7 @@
 /** The part of the log that is kept for others: whatever form it has, it says the same. */
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { KEPT_TOGETHER, KeptEntries } from '../../chain/kept-entries.ts'
 import { Log } from '../../chain/log.ts'
@@ -103,4 +106,17 @@ test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes)
     ).toBe(0)
   }
   expect([kept.at(asSeq(99)), kept.at(asSeq(100 + KEPT_TOGETHER))]).toEqual([null, null])
+})
+
+test('a large entry that the log has forgotten no longer takes memory', async () => {
+  const log = new Log()
+  const entries = [1, 2, 3].map((seq) => {
+    log.push(entryOf(seq, 1_000_000), asMillis(0))
+    return new WeakRef(log.commitNext())
+  })
+  log.trim(1_500_000)
+  await setImmediate()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  expect(entries.map((entry) => entry.deref()?.seq)).toEqual([undefined, undefined, log.last])
 })

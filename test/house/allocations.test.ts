@@ -22,7 +22,7 @@ test('the hot paths allocate no more than they did', () => {
   const { readBytes, writeBytes } = JSON.parse(out) as Allocations
   // Measured with Node 20.20; another version may lay out its objects differently.
   const slack = process.version.startsWith('v20.') ? 1.1 : 1.5
-  expect(readBytes).toBeLessThan(2_370 * slack)
-  expect(writeBytes).toBeLessThan(11_900 * slack)
+  expect(readBytes).toBeLessThan(2_025 * slack)
+  expect(writeBytes).toBeLessThan(8_910 * slack)
   expect(Math.min(readBytes, writeBytes)).toBeGreaterThan(0)
 })
