@@ -30,6 +30,21 @@ export function onTick(replica: Replica, out: Outbox): void {
   if (isHead(replica) && replica.serving) lapse(replica, out)
 }
 
+/** Whether nothing here waits for a retry or a timeout. Ticks may be rare then, unless a key expires. */
+export const waitsForNothing = (replica: Replica): boolean =>
+  replica.log.dirtyCount === 0 &&
+  replica.question === null &&
+  replica.behindReads.length + replica.waitingChanges.length + replica.parked.length === 0 &&
+  replica.delegations.count === 0 &&
+  replica.upstream?.linked !== false &&
+  replica.slots.sweep === null &&
+  !replica.config?.joining &&
+  !replica.config?.moving
+
+/** Whether this replica may have to delete a key before even the rarest tick comes. */
+export const expiresSoon = (replica: Replica): boolean =>
+  isHead(replica) && replica.store.expired(asMillis(replica.wallMs + replica.limits.stallMs), 1).length > 0
+
 /** Writes entries for keys and sessions whose time is over. */
 export function lapse(replica: Replica, out: Outbox): void {
   expireKeys(replica, out)

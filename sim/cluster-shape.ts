@@ -49,6 +49,8 @@ export interface ClusterShape {
    * timeouts.
    */
   readonly pace: number
+  /** Whether data servers tick less often while they have nothing to do, as real ones do. */
+  readonly rests: boolean
   /** See the option of a data server. */
   readonly fanOutBytes: number | null
   /** True: the network brings one message to all servers that host a chain. */
@@ -82,6 +84,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   retainedBytesMax: 64 * 1024 * 1024,
   turnUs: 0,
   pace: 1,
+  rests: false,
   fanOutBytes: null,
   multiplies: false,
   znodeClients: 0,

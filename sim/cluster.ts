@@ -213,6 +213,7 @@ export class SimCluster extends World {
       settings: {
         ...{ replication, fanOutBytes },
         tickMs: TICK_MS * pace,
+        rests: this.shape.rests,
         limits: {
           ...CHAIN_LIMITS,
           delegationMs: this.shape.delegationMs,

@@ -116,6 +116,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     ...drawZnodeClients(rng.fork('znode clients')),
     turnUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
+    rests: true,
     ...drawReplication(rng, servers, options),
     ...options.shape,
   }

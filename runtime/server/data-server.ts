@@ -20,7 +20,6 @@ import {
   type ServerRegistration,
 } from '../../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { asError } from '../as-error.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
@@ -46,6 +45,7 @@ import {
   type MakeHost,
   ReplicaHost,
 } from './replica-host.ts'
+import { Ticker } from './ticker.ts'
 import { Turn, type TurnPhase } from './turn.ts'
 import { ValueFanOut } from './value-fan-out.ts'
 
@@ -65,6 +65,8 @@ export interface DataServerOptions {
   readonly fanOutBytes?: number | null
   /** Interval of retries, heartbeats and expiry. Default: 105; 25 for a quorum, which counts in ticks. */
   readonly tickMs?: number
+  /** Whether ticks are rarer while nothing is to do. Default: true. */
+  readonly rests?: boolean
   /** Hears what a replica has to tell the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /** Hears of a server that speaks to this one although the coordinators have not announced it. */
@@ -114,7 +116,7 @@ export class DataServer {
   readonly #fanOut: ValueFanOut
   readonly #door: ClientDoor
   #address: Address | null = null
-  #ticker: Timer | null = null
+  #ticker: Ticker | null = null
   #storageError: Error | null = null
   #incarnation: Incarnation
   #lease = asMillis(0)
@@ -166,6 +168,7 @@ export class DataServer {
     this.doorTimes.set('native', this.#door.times)
     const { wal, records } = ports.openWal({
       onDurable: () => this.#onDurable(),
+      mayBlock: () => !this.#hosts.haveReaders,
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
@@ -210,7 +213,7 @@ export class DataServer {
     this.#address = address
     const { replication = 'craq', tickMs = hasFixedMembers(replication) ? QUORUM_TICK_MS : TICK_MS } =
       this.#options
-    this.#ticker = this.#ports.timers.every(tickMs, () => this.#onTick())
+    this.#ticker = new Ticker(this.#ports.timers, tickMs, () => this.#onTick())
   }
 
   get address(): Address | null {
@@ -277,12 +280,13 @@ export class DataServer {
       writeLog,
       // Stores apply what has committed only now: the ack that says so to the predecessor has left already.
       (touched) => {
-        for (const { store } of touched) store.settle()
+        for (const { store } of touched) store.endTurn()
       },
       (touched) => {
         for (const { chain, config } of touched) if (config?.removed) this.#remove(chain)
       },
       () => this.#deliverOwn(),
+      (touched) => this.#ticker?.isResting && touched.some(({ isIdle }) => !isIdle) && this.#ticker.wake(),
     ]
   }
 
@@ -405,12 +409,14 @@ export class DataServer {
     }
   }
 
-  #onTick(): void {
+  #onTick(): 'idle' | 'busy' {
     this.#log.writeHints()
+    for (const { store } of this.#hosts.values()) store.settle()
     this.#fanOut.tick()
     this.#onDurable() // confirms what it had held back for a store that did not keep up
     this.#hosts.stepAll({ type: 'tick' })
     this.#reconfigurations.tick(this.clock.nowMs())
+    return this.#options.rests !== false && this.#hosts.areIdle ? 'idle' : 'busy'
   }
 
   /**

@@ -32,6 +32,14 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     host.step(event)
   }
 
+  get areIdle(): boolean {
+    return [...this.values()].every(({ isIdle }) => isIdle)
+  }
+
+  get haveReaders(): boolean {
+    return [...this.values()].some(({ hasReaders }) => hasReaders)
+  }
+
   stepAll(event: ReplicaEvent): void {
     for (const host of this.values()) this.step(host, event)
   }

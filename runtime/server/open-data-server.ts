@@ -26,7 +26,7 @@ import type { LinkProof } from '../security/link-proof.ts'
 import type { NodeTls } from '../security/tls.ts'
 import type { DataDirectory } from '../storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../storage/disk-space.ts'
-import { openLmdbStore } from '../storage/lmdb-store.ts'
+import { isStoreWriting, openLmdbStore } from '../storage/lmdb-store.ts'
 import { openWal, type Wal } from '../storage/wal/wal.ts'
 import { storedRecords } from './chain-records.ts'
 import type { ClusterMemory } from './cluster-memory.ts'
@@ -199,6 +199,8 @@ function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOpt
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,
+    // A sync would wait for the batch of a store, too.
+    mayBlock: () => !isStoreWriting() && events.mayBlock?.() === true,
   })
   function* records(): Generator<StoredRecord> {
     for (const record of replay()) yield* storedRecords(record)

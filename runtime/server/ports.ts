@@ -65,6 +65,8 @@ export interface Traffic {
 
 export interface WalEvents {
   onDurable(): void
+  /** Whether nobody would be delayed if this thread waited for a quick disk. Absent: somebody would. */
+  mayBlock?(): boolean
   /** The disk refuses, so nothing more becomes durable. */
   onFailure(error: Error): void
 }

@@ -3,6 +3,7 @@
 import { type ReplicaStatus, replicaStatus } from '../../chain/configuration.ts'
 import type { Holder } from '../../chain/delegations.ts'
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { Procedures } from '../../chain/procedures.ts'
 import { restoreReplica } from '../../chain/restore.ts'
@@ -24,6 +25,7 @@ import {
   type Millis,
   NO_SEQ,
   type RequestId,
+  type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
 import type { Logger } from '../logger.ts'
@@ -78,6 +80,10 @@ export interface HostedReplica {
    */
   readonly held: ServerRegistration['holds'][ChainId] | null
   readonly status: ReplicaStatus
+  /** Whether nothing has changed since the last tick, and the next one may come late. Absent: it may not. */
+  readonly isIdle?: boolean
+  /** Whether a read, or a question on behalf of one, has come lately. */
+  readonly hasReaders?: boolean
   /** Takes the records of the log, before any other call. */
   restore(records: readonly LogRecord[]): void
   /** Tells the core what time it is, which causes nothing by itself. */
@@ -111,6 +117,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   readonly store: DeferredStore
   protected readonly server: HostServer
   #touched = false
+  #ticksSinceRead = 0
 
   constructor(options: HostOptions) {
     this.chain = options.chain
@@ -129,7 +136,14 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
     this.run({ type: 'clock', nowMs, wallMs })
   }
 
+  get hasReaders(): boolean {
+    return this.#ticksSinceRead < 2
+  }
+
   step(event: ReplicaEvent): void {
+    if (event.type === 'tick') this.#ticksSinceRead++
+    else if (event.type === 'read' || (event.type === 'message' && event.message.type === 'version-query'))
+      this.#ticksSinceRead = 0
     this.run(event)
     if (this.#touched) return
     this.#touched = true
@@ -196,6 +210,9 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
 /** Runs the core of one chain's replica. */
 export class ReplicaHost extends OutboxHost {
   readonly replica: Replica
+  /** The state just before the last tick. */
+  #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
+  #wasIdle = false
 
   constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
@@ -218,7 +235,20 @@ export class ReplicaHost extends OutboxHost {
     restoreReplica(this.replica, records, this)
   }
 
+  get isIdle(): boolean {
+    return this.#wasIdle && this.#isUnchanged
+  }
+
+  get #isUnchanged(): boolean {
+    const { log, config } = this.replica
+    return this.#ticked?.last === log.last && this.#ticked.config === config && waitsForNothing(this.replica)
+  }
+
   protected run(event: ReplicaEvent): void {
+    if (event.type === 'tick') {
+      this.#wasIdle = this.#isUnchanged && !expiresSoon(this.replica)
+      this.#ticked = { last: this.replica.log.last, config: this.replica.config }
+    }
     step(this.replica, event, this)
   }
 

@@ -6,18 +6,24 @@ import type {
   StoreMeta,
 } from '../../chain/clean-store.ts'
 import type { Versioned } from '../../protocol/commands.ts'
-import type { Entry, Position } from '../../protocol/entry.ts'
+import { type Entry, entryBytes, type Position } from '../../protocol/entry.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
+/** A store that nobody reads applies this much at a time, which costs less than a little in each turn. */
+const GATHERED_BYTES = 128 * 1024
+
 /**
- * Applies committed entries only when somebody reads, or at `settle`, after the turn's messages have left.
+ * Applies committed entries only when somebody reads, or after the turn's messages have left.
  * Nobody can tell the difference. But the ack leaves first, so the predecessor works while this replica
  * applies. Otherwise a write would wait for the store of each replica in turn on its way back to the head.
  */
 export class DeferredStore implements DurableStore {
   readonly #store: DurableStore
   #entries: Entry[] = []
+  #bytes = 0
+  /** Whether anybody has used the store since `settle`. The next reader should not have to wait then. */
+  #isUsed = false
 
   constructor(store: DurableStore) {
     this.#store = store
@@ -25,16 +31,24 @@ export class DeferredStore implements DurableStore {
 
   apply(entry: Entry): void {
     this.#entries.push(entry)
+    this.#bytes += entryBytes(entry)
+  }
+
+  endTurn(): void {
+    if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.settle()
   }
 
   settle(): void {
     this.#settled()
+    this.#isUsed = false
   }
 
   #settled(): DurableStore {
+    this.#isUsed = true
     const entries = this.#entries
     if (entries.length === 0) return this.#store
     this.#entries = []
+    this.#bytes = 0
     for (const entry of entries) this.#store.apply(entry)
     return this.#store
   }

@@ -48,6 +48,9 @@ import { StoreFile } from './lmdb/store-file.ts'
 const NEVER = asMillis(0)
 const disk = new OneAtATime()
 
+/** Whether any store of this process is writing a batch to the disk. */
+export const isStoreWriting = (): boolean => disk.isBusy
+
 type Stamp = Pick<Versioned, 'version' | 'expiresAtWallMs'>
 
 export interface LmdbStoreOptions {
@@ -131,7 +134,8 @@ export class LmdbStore implements DurableStore {
   }
 
   apply(entry: Entry): void {
-    for (const [i, write] of entry.writes.entries()) this.#write(write.key, write, versionOfWrite(entry, i))
+    let i = 0
+    for (const write of entry.writes) this.#write(write.key, write, versionOfWrite(entry, i++))
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
     this.#active.touch()

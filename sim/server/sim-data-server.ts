@@ -53,7 +53,7 @@ interface SimDataServerOptions {
    * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'fanOutBytes' | 'tickMs'>
+  readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'fanOutBytes' | 'tickMs' | 'rests'>
   /** Makes what keeps the copies alike, anew for each life. Default: a chain. */
   readonly makeHost?: (process: SimProcess) => MakeHost
   /** True: the network brings one message to all servers that host a chain. Default: false. */

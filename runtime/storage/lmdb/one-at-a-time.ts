@@ -5,10 +5,16 @@
  */
 export class OneAtATime {
   #last: Promise<unknown> = Promise.resolve()
+  #count = 0
+
+  get isBusy(): boolean {
+    return this.#count > 0
+  }
 
   /** Begins when all earlier work has settled, and settles as `work` does. */
   run<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#last.then(work)
+    this.#count++
+    const result = this.#last.then(work).finally(() => this.#count--)
     this.#last = result.catch(() => {}) // its caller hears of it
     return result
   }

@@ -21,6 +21,8 @@ import {
 
 const fdatasync = promisify((fd: number, done: (error: Error | null) => void) => fs.fdatasync(fd, done))
 const CHUNK_BYTES = 1024 * 1024
+/** A sync of this thread's own must be expected to take less time than this, and cover fewer bytes. */
+const BLOCKING = { msMax: 2, bytesMax: 128 * 1024 }
 const NOTHING = new Uint8Array(0)
 
 /**
@@ -46,6 +48,11 @@ export interface WalOptions {
    * grows. Never called from inside `append`.
    */
   readonly onDurable?: (position: number) => void
+  /**
+   * Tells whether this thread may do a quick fdatasync itself. Handing it to another thread and back costs
+   * more processor time than the sync. Default: it never may.
+   */
+  readonly mayBlock?: () => boolean
   /** Hears how long each fdatasync took. */
   readonly syncTimes?: { add(ms: number): void }
   /** Hears once that the disk refuses. Nothing is reported durable after it. */
@@ -115,6 +122,8 @@ export class Wal {
   #failure: WalFailedError | null = null
   #closed = false
   #syncs = 0
+  /** The moving average of the time of a sync. The disk has to show first that it is quick. */
+  #syncMs = 2 * BLOCKING.msMax
 
   constructor(options: WalOptions) {
     this.#options = options
@@ -231,8 +240,8 @@ export class Wal {
   }
 
   /**
-   * Writes at once what would be written at the end of the turn. `sync` begins its fdatasync; the other
-   * policies report the records durable before this returns. It does nothing if only hints wait, or if an
+   * Writes at once what would be written at the end of the turn. `sync` at least begins its fdatasync;
+   * the others report the records durable before this returns. It does nothing if only hints wait, or if an
    * fdatasync of `sync` is running: the records that wait go together with the next one.
    */
   write(): void {
@@ -324,9 +333,12 @@ export class Wal {
         const asked = this.#syncAsked || this.#waiters.length > 0
         this.#syncAsked = false
         if (this.#reserving !== null && !this.#fits(this.#segment)) await this.#reserving
+        const { bytes } = this.#segment
         this.#writeChunks(this.#segment)
         if (this.#policy === 'sync') {
-          if (asked || this.#wanted > this.#synced) await this.#sync(this.#segment)
+          if (!asked && this.#wanted <= this.#synced) continue
+          if (this.#mayBlock(this.#segment.bytes - bytes)) this.#syncHere(this.#segment)
+          else await this.#sync(this.#segment)
         } else {
           if (asked && this.#policy === 'interval') this.#syncAside(this.#segment)
           this.#reportDurable(this.#written)
@@ -376,7 +388,24 @@ export class Wal {
     const done = fdatasync(segment.fd)
     if (when === undefined) this.#reserveAhead(segment)
     await done
-    this.#options.syncTimes?.add(performance.now() - begunMs)
+    this.#onSynced(written, performance.now() - begunMs)
+  }
+
+  #mayBlock(bytes: number): boolean {
+    return this.#syncMs < BLOCKING.msMax && bytes < BLOCKING.bytesMax && this.#options.mayBlock?.() === true
+  }
+
+  #syncHere(segment: OpenSegment): void {
+    this.#syncs++
+    const begunMs = performance.now()
+    fs.fdatasyncSync(segment.fd)
+    this.#reserveAhead(segment)
+    this.#onSynced(this.#written, performance.now() - begunMs)
+  }
+
+  #onSynced(written: number, tookMs: number): void {
+    this.#options.syncTimes?.add(tookMs)
+    this.#syncMs += (tookMs - this.#syncMs) / 8
     this.#synced = Math.max(this.#synced, written)
     this.#reportDurable(written)
     this.#answerWaiters()

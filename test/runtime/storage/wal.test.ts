@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal, type WalOptions } from '../../../runtime/storage/wal/wal.ts'
 
@@ -94,6 +94,37 @@ describe('durability', () => {
     expect(syncs).toHaveBeenCalledTimes(2)
     writes.mockRestore()
     syncs.mockRestore()
+  })
+
+  test('sync: this thread waits for the disk only if that is quick, the write is small, and it may', async () => {
+    const world = { nowMs: 0, syncMs: 0, mayBlock: true }
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => world.nowMs)
+    const { wal } = start({ mayBlock: () => world.mayBlock })
+    const here = vi.spyOn(fs, 'fdatasyncSync').mockImplementation(() => {
+      expect(wal.durablePosition).toBeLessThan(wal.lastPosition)
+      world.nowMs += world.syncMs
+    })
+    onTestFinished(() => {
+      for (const spy of [clock, here]) spy.mockRestore()
+    })
+    const blocks = async (length = 10) => {
+      here.mockClear()
+      wal.append(1, Buffer.alloc(length))
+      await wal.flush()
+      return here.mock.calls.length > 0
+    }
+    expect(await blocks()).toBe(false)
+    for (let i = 0; i < 10; i++) await blocks()
+    expect([await blocks(), await blocks(1_000_000)]).toEqual([true, false])
+    world.mayBlock = false
+    expect(await blocks()).toBe(false)
+    Object.assign(world, { mayBlock: true, syncMs: 50 })
+    expect([await blocks(), await blocks()]).toEqual([true, false])
+    world.syncMs = 0
+    for (let i = 0; i < 20; i++) await blocks()
+    here.mockImplementation(() => expect.fail('EIO'))
+    await expect(blocks()).rejects.toThrow(WalFailedError)
+    expect(wal.durablePosition).toBe(wal.lastPosition - 1)
   })
 
   test('durable positions only grow, and reach what was appended', async () => {
