@@ -14,6 +14,7 @@ import type { TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
 import { tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
 import type { TurnFlusher } from './turn-flusher.ts'
+import { hasTimeInTurn, readLater } from './turn-time.ts'
 
 /**
  * Bodies up to this size are copied into one buffer, which is cheaper than one more element of a vectored
@@ -271,6 +272,7 @@ export class TcpConnection {
 
   #onData(chunk: Uint8Array): void {
     if (this.#over || this.#failure !== '') return
+    if (!hasTimeInTurn()) return readLater(this.#socket, chunk)
     this.#takeBreak(chunk.length)
     const { partialBytes } = this.#splitter
     let bodies = 0

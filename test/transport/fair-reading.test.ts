@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { expect, test } from 'vitest'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
@@ -55,4 +56,36 @@ test('a connection with much to read lets timers and others have their turn', as
     setImmediate(look)
   })
   expect(inOneTurn).toBeLessThanOrEqual(4)
+})
+
+test('many slow connections together let timers have their turn, and none is starved or loses a body', async () => {
+  let nowMs = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  await nextTurn()
+  const hello = encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens: true, auth: 'none' })
+  const heard = Array.from({ length: 10 }, () => {
+    const bodies: unknown[] = []
+    const socket = new FullSocket([hello, ...[1, 2, 3].map((n) => Uint8Array.of(n))].map(encodeFrame))
+    const connection = new TcpConnection(socket as unknown as Socket, {
+      ...{ limits: TRANSPORT_LIMITS, helloTimeoutMs: 60_000, flusher: new TurnFlusher() },
+      events: {
+        onHello: () => connection.accept(),
+        onBody: ([n]) => {
+          bodies.push(n)
+          nowMs += 30
+        },
+        ...{ onProof: () => {}, onProtocolError: expect.unreachable, onClosed: () => {} },
+      },
+    })
+    onTestFinished(() => connection.drop())
+    return bodies
+  })
+  for (let turn = 0; turn < 30; turn++) {
+    const beganMs = nowMs
+    await nextTurn()
+    expect(nowMs - beganMs).toBeLessThanOrEqual(120)
+    if (turn === 12) expect(heard.every(({ length }) => length > 0)).toBe(true)
+  }
+  expect(heard).toEqual(heard.map(() => [1, 2, 3]))
 })
