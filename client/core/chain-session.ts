@@ -63,7 +63,8 @@ export class ChainSession {
   /** Notes that this number will not be tried again, because it was answered or given up. */
   settle(session: SessionId, requestNumber: RequestNumber): void {
     if (session !== this.id) return // that session has lapsed
-    this.#answered.add(requestNumber)
+    if (requestNumber === this.#answeredBelow) this.#answeredBelow++
+    else this.#answered.add(requestNumber)
     while (this.#answered.delete(this.#answeredBelow)) this.#answeredBelow++
   }
 

@@ -21,6 +21,13 @@ type SetAddress = (server: ServerId, address: Address | null) => void
 const EXPLORE = 1 / 64
 
 /**
+ * A client with this many requests on the way reads from one replica for `STAY_MS`, and then from the next.
+ * If it split each batch over all replicas, every one of them would be woken for a few reads.
+ */
+const STAY_OUTSTANDING_MIN = 16
+const STAY_MS = 20
+
+/**
  * Knows the newest configuration of every chain and the addresses of its servers, and so where a request
  * goes.
  */
@@ -31,6 +38,8 @@ export class Routing {
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
   readonly #addresses = new Map<ServerId, Address & { readonly zone: string }>()
   #turn: number
+  #turnedAtMs = Number.NEGATIVE_INFINITY
+  #stays = false
   /** The cluster of the first map, unless it was given. Maps of other clusters are ignored. */
   clusterId: string | null
   /** The members that answer strong reads in this cluster, whatever policy a client has. */
@@ -169,6 +178,12 @@ export class Routing {
     }
   }
 
+  /** Decides whether the next read goes to the same replica as the last one. */
+  nextRead({ nowMs, outstandingCount }: { readonly nowMs: number; readonly outstandingCount: number }): void {
+    this.#stays = outstandingCount >= STAY_OUTSTANDING_MIN && nowMs - this.#turnedAtMs < STAY_MS
+    if (!this.#stays) this.#turnedAtMs = nowMs
+  }
+
   /**
    * Chooses the replica for a read.
    *
@@ -191,7 +206,7 @@ export class Routing {
 
   #inTurn(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
     const count = candidates.length
-    const start = this.#turn++
+    const start = this.#stays ? this.#turn - 1 : this.#turn++
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
       if (server !== undefined && server !== avoid && !health.isSuspect(server)) return server

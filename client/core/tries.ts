@@ -109,6 +109,7 @@ function dispatchRead(
 ): void {
   const route = request.chain === null ? null : state.routing.route(request.chain)
   const avoid = request.lastFailure === null ? null : request.server
+  state.routing.nextRead(state)
   const server = route === null ? null : state.routing.reader(route, operation.policy, state.health, avoid)
   if (route === null || server === null) return wait(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch

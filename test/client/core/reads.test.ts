@@ -37,6 +37,17 @@ describe('read policies', () => {
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
   })
 
+  test('spread: with many reads on the way, a batch stays whole, and replicas take turns in time', () => {
+    const driver = Driver.knowing(map)
+    const batch = () => {
+      driver.nowMs += 20
+      for (let i = 0; i < 32; i++) driver.get()
+      return [...new Set(driver.takeRequests().map(({ to }) => to))].join()
+    }
+    batch()
+    expect([batch(), batch(), batch()].sort()).toEqual(['n1', 'n2', 'n3'])
+  })
+
   test('spread: neither members that do not serve yet nor those that are leaving', () => {
     expect(new Set(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'spread', 6))).toEqual(
       new Set(['n1', 'n2']),
