@@ -6,10 +6,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/**
- * Short, so that a process that has used up its share waits for milliseconds and not for a tenth of a second.
- */
-const PERIOD_US = 10_000
+/** This is the kernel's default. With a shorter period, a small share would be spent on filling caches. */
+const PERIOD_US = 100_000
 /** The kernel takes no less. */
 const QUOTA_US_MIN = 1000
 

@@ -4,15 +4,16 @@
  */
 import type { WorkloadSpec } from './load/task.ts'
 import type { Plan, PlannedPoint, Visit } from './plan.ts'
+import { WarmKinds } from './warm-up.ts'
 import { readShare } from './workloads.ts'
 
-/** A load process comes up, connects, and ends. */
-const AROUND_A_POINT_MS = 350
+/** A load process connects, and disconnects. */
+const AROUND_A_POINT_MS = 150
 /** Records in a second while a store is filled, and bytes. */
 const LOADED_PER_SECOND = 15_000
 const LOADED_BYTES_PER_SECOND = 30_000_000
-/** A system runs so long before its CPU is limited, so that its code is compiled by then. */
-export const HEATING_MS = 1500
+/** The usual time of a warm-up. The span after it is as long. */
+const WARMING_MS = 4500
 
 export function planMs(plan: Plan): number {
   return plan.visits.reduce((sum, visit) => sum + visitMs(visit), 0)
@@ -21,11 +22,15 @@ export function planMs(plan: Plan): number {
 export function visitMs(visit: Visit): number {
   let sum = visit.effort.startMs
   let before: WorkloadSpec | null = null
+  const kinds = new WarmKinds()
   for (const point of visit.points) {
     if (before === null || needsLoading(before, point.workload)) sum += loadMs(point.workload)
     before = point.workload
-    sum += pointMs(point) * (point.variants === 'all' && isRead(point) ? visit.effort.ways : 1)
-    if (point.quotaPercent !== null) sum += HEATING_MS + AROUND_A_POINT_MS
+    const warmingMs = kinds.add(point, point.variants === 'attached' ? 'attached' : '')
+      ? Math.min(WARMING_MS, point.warmingMsMax)
+      : 0
+    const ms = pointMs(point) + warmingMs + Math.max(0, warmingMs - point.measureMs)
+    sum += ms * (point.variants === 'all' && isRead(point) ? visit.effort.ways : 1)
   }
   return sum
 }

@@ -2,7 +2,7 @@
 import type { Loop, WorkloadSpec } from './load/task.ts'
 import type { Condition, PlannedPoint, PlanOptions, SystemShape, Visit } from './plan.ts'
 import type { Experiment } from './results.ts'
-import { mix, RECORDS, WRITES_MEANWHILE, YCSB_LETTERS, ycsb } from './workloads.ts'
+import { DEEP, mix, RECORDS, WRITES_MEANWHILE, YCSB_LETTERS, ycsb } from './workloads.ts'
 
 /** What sets a point apart; the rest is as usual. */
 type Shape = Pick<PlannedPoint, 'workload'> &
@@ -24,7 +24,7 @@ const recordsOfSize = (bytes: number) => Math.max(20, Math.min(RECORDS, Math.flo
 const AT_HOME: Experiments = {
   headline: ({ valueBytes, outstanding }) => [
     ...[100, 0].flatMap((readPercent) =>
-      [outstanding, 1].map((many): Shape => {
+      [outstanding, 1, DEEP].map((many): Shape => {
         return { workload: mix(readPercent, { valueBytes }), outstanding: many, variants: 'all' }
       }),
     ),
@@ -50,8 +50,8 @@ const AT_HOME: Experiments = {
     const shape = { valueBytes, keys: { type: 'hot', keys: 100 } } as const
     const beside = { workload: named(mix(0, shape), 'writes meanwhile'), loop: closed(outstanding) }
     return [
-      { workload: named(mix(100, shape), 'reads of the same keys'), variants: 'all' },
-      { workload: named(mix(100, shape), 'reads of keys under write'), variants: 'all', beside },
+      { workload: named(mix(100, shape), 'reads of the same keys') },
+      { workload: named(mix(100, shape), 'reads of keys under write'), beside },
     ]
   },
   'open-loop': ({ valueBytes }) =>
@@ -92,7 +92,8 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
     return {
       ...{ experiments: [experiment], x: null, variants: 'first', loop: closed(outstanding) },
       ...{ bucketMs: null, fault: null, quotaPercent: null, beside: null },
-      warmUpMs: quick ? 400 : 500,
+      warmingMsMax: seconds === null ? (quick ? 3000 : 20_000) : seconds * 1000,
+      warmUpMs: 250,
       measureMs: seconds === null ? (spanMs ?? (isLong ? 1300 : 1000)) : seconds * 1000,
       ...shape,
     }
@@ -118,21 +119,28 @@ export function sweeps(
   const isOurs = system.kind === 'catenary'
   const visits: Visit[] = []
   // The systems in which the number of replicas says something.
-  if (isIn(system, ['catenary-craq', 'catenary-chain', 'catenary-raft', 'etcd'], options))
+  if (isIn(system, ['catenary-craq', 'catenary-chain', 'catenary-raft', 'etcd', 'zookeeper'], options))
     for (const replicas of [1, 3, 5, 7].filter((count) => system.supports({ durability, replicas: count }))) {
       const points = [
-        ...(wanted.has('chain-length') && isOurs ? chainLengthPoints(replicas, options) : []),
-        ...(wanted.has('read-scaling') ? scalingPoints(replicas, options) : []),
+        ...(wanted.has('chain-length') && isOurs && isIn(system, ['catenary-craq', 'catenary-raft'], options)
+          ? chainLengthPoints(replicas, options)
+          : []),
+        ...(wanted.has('read-scaling') ? scalingPoints(system, replicas, options) : []),
       ]
       if (points.length > 0) visits.push({ ...plain, replicas, points })
     }
   if (wanted.has('chains') && isOurs && isIn(system, ['catenary-craq'], options))
-    for (const chains of [1, 2, 4, 8, 16, 32]) {
+    for (const chains of [1, 4, 32]) {
       const shapes = [100, 0, 50].map((percent) => ({ workload: mix(percent, { valueBytes }), x: chains }))
       visits.push({ ...plain, chains, points: pointsOf('chains', shapes, options) })
     }
   if (wanted.has('key-count') && isIn(system, ['catenary-craq', 'etcd'], options))
     visits.push({ ...plain, points: keyCountPoints(system, options) })
+  if (wanted.has('first-minute') && isIn(system, ['catenary-craq', 'etcd', 'zookeeper'], options)) {
+    const points = pointsOf('first-minute', [{ workload: mix(95, { valueBytes }) }], options)
+    const cold = { warmingMsMax: 0, warmUpMs: 0, measureMs: 60_000, bucketMs: 1000 }
+    visits.push({ ...plain, points: points.map((point) => ({ ...point, ...cold })) })
+  }
   if (wanted.has('failure')) visits.push(...failureVisits(system, options, plain))
   return visits
 }
@@ -146,21 +154,19 @@ function chainLengthPoints(replicas: number, options: PlanOptions): PlannedPoint
 }
 
 /**
- * Each replica has as much to do as the only one: what waits at one that has used up its share is no work for
- * another. The percentage of one core for each leaves room for seven of them and the load generator, so that
- * the replicas' shares are what ends first.
+ * Each replica has a client of its own, as in the CRAQ paper. Its share of a core is so small that seven
+ * replicas and their clients together need less than one, and so the shares alone are the limit.
  */
-function scalingPoints(replicas: number, options: PlanOptions): PlannedPoint[] {
-  const { valueBytes, outstanding, cores } = options
-  const shape: Shape = {
-    workload: mix(100, { valueBytes }),
-    outstanding: 2 * Math.max(outstanding, 64) * replicas,
-    x: replicas,
-    variants: 'all',
-    spanMs: 1500,
-    quotaPercent: Math.max(5, Math.min(50, Math.floor(((cores - 1) * 100) / 10))),
-  }
-  return pointsOf('read-scaling', [shape], options)
+function scalingPoints(system: SystemShape, replicas: number, options: PlanOptions): PlannedPoint[] {
+  const { valueBytes, outstanding } = options
+  const shapes = (isIn(system, ['catenary-craq'], options) ? [100, 95] : [100]).map(
+    (readPercent): Shape => ({
+      workload: mix(readPercent, { valueBytes }),
+      outstanding: outstanding * replicas,
+      ...{ x: replicas, variants: 'attached', spanMs: 3000, quotaPercent: 5 },
+    }),
+  )
+  return pointsOf('read-scaling', shapes, options)
 }
 
 /** Ten million take ours minutes to load, and a million take etcd as long: more are asked of nobody else. */
@@ -211,7 +217,7 @@ function failureVisits(system: SystemShape, options: PlanOptions, plain: Conditi
     const shape = { workload: workload(100, `kill the ${part}`), outstanding: 8, beside }
     const fault = { part, killAtMs, restartAtMs }
     return pointsOf('failure', [shape], options).map((point) => {
-      return { ...point, ...times, bucketMs: 100, fault }
+      return { ...point, ...times, warmingMsMax: 0, bucketMs: 100, fault }
     })
   })
   return id === 'zookeeper' ? [{ ...plain, points }] : points.map((point) => ({ ...plain, points: [point] }))

@@ -216,7 +216,7 @@ function cpu(results: Results, all: readonly Contest[]): Finding[] {
     if (mine === 0 || best === undefined) return []
     const theirs = costOf(best)
     const sign = mine < theirs / NEAR ? 'ours' : mine > theirs * NEAR ? 'theirs' : 'note'
-    const text = `One of these ${contest.workload} costs Catenary’s servers ${microsText(mine)} of CPU time, all processes together; ${best.name} ${microsText(theirs)}.`
+    const text = `With ${contest.outstanding} outstanding, one of these ${contest.workload} costs Catenary’s servers ${microsText(mine)} of CPU time, all processes together; ${best.name} ${microsText(theirs)}.`
     return [{ sign, text }]
   })
 }

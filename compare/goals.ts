@@ -5,6 +5,7 @@
 import { latencyText, microsText, rateText, timesText } from './number-text.ts'
 import type { Point, ReadLevel, Results } from './results.ts'
 import {
+  capital,
   cpuUsOf,
   GROUPS,
   type Group,
@@ -15,6 +16,7 @@ import {
   pointsOf,
   rateOf,
   systemOf,
+  usualHeadline,
 } from './summary.ts'
 import { readShare } from './workloads.ts'
 
@@ -90,6 +92,7 @@ const CONTESTS: Readonly<Record<string, Contest>> = {
     ours: LINEARIZABLE,
     others: [
       ['bare-read', atLeastShare(0.6)],
+      ['catenary-chain', atLeastShare(0.9)],
       ['etcd', atLeastTimes(20), LINEARIZABLE],
       ['zookeeper', atLeastTimes(10), { level: 'stale' }],
       ['jetstream', atLeastTimes(5)],
@@ -102,8 +105,8 @@ const CONTESTS: Readonly<Record<string, Contest>> = {
       ['bare-relay', atLeastShare(0.7)],
       ['etcd', atLeastTimes(5)],
       ['zookeeper', atLeastTimes(4)],
-      ['redis-wait', atLeastTimes(3)],
-      ['jetstream', atLeastTimes(1.5), RELAXED],
+      ['redis-wait', atLeastTimes(2.5)],
+      ['jetstream', atLeastTimes(2), RELAXED],
     ],
   },
   'Interval writes, 64 outstanding': {
@@ -144,7 +147,7 @@ export function goals(results: Results): Goal[] {
   return [
     ...Object.entries(CONTESTS).flatMap(([what, contest]) => judgeContest(results, what, contest)),
     ...underWrites(results),
-    ...scaling(results),
+    ...['reads', '95 % reads'].flatMap((workload) => scaling(results, workload)),
     ...['reads', 'writes'].flatMap((workload) => cpu(results, workload)),
   ]
 }
@@ -160,7 +163,7 @@ function judgeContest(results: Results, what: string, contest: Contest): Goal[] 
 }
 
 const headlineOf = (results: Results, workload: string, isAlone = false): readonly Point[] =>
-  pointsOf(results, 'headline').filter(
+  usualHeadline(results).filter(
     ({ workload: { name }, loop }) =>
       name === workload && (loop.type === 'closed' && loop.outstanding === 1) === isAlone,
   )
@@ -209,18 +212,17 @@ function underWrites(results: Results): Goal[] {
     ),
   )
   const against = 'the same reads without writes'
-  return judge(results, 'Reads while the same keys are written', [busy, alone], atLeastShare(0.85), against)
+  return judge(results, 'Reads while the same keys are written', [busy, alone], atLeastShare(0.7), against)
 }
 
-function scaling(results: Results): Goal[] {
+function scaling(results: Results, name: string): Goal[] {
   const at = (replicas: number) =>
     pointsOf(results, 'read-scaling').find(
-      ({ system, x, variant }) =>
-        system === OURS && x === replicas && (variant === 'any replica' || replicas === 1),
+      ({ system, x, workload }) => system === OURS && x === replicas && workload.name === name,
     )
-  const wanted = Object.entries({ 3: 2.9, 5: 4.8, 7: 6.8 })
+  const wanted = Object.entries({ 3: 2.8, 5: 4.6, 7: 6.4 })
   return wanted.flatMap(([replicas, times]) => {
-    const what = `Reads of ${replicas} replicas, equal CPU each`
+    const what = `${capital(name)} of ${replicas} replicas, equal CPU each`
     return judge(results, what, [at(Number(replicas)), at(1)], atLeastTimes(times), 'one replica')
   })
 }

@@ -14,7 +14,7 @@ export interface PlanOptions {
   readonly only: readonly Experiment[] | null
   /** Ids; null: all that there are (of `--quick`: the short list). */
   readonly systems: readonly string[] | null
-  /** Null: 5 for the headline, 3 for the sweeps, 1 of `--quick`. */
+  /** Null: 5 for the headline, 1 for the sweeps and for `--quick`. */
   readonly rounds: number | null
   /** The length of one measured span; null: as long as the experiment takes. */
   readonly seconds: number | null
@@ -22,7 +22,6 @@ export interface PlanOptions {
   readonly outstanding: number
   /** Ten million keys, too. */
   readonly long: boolean
-  readonly cores: number
 }
 
 export interface PlannedPoint {
@@ -33,16 +32,18 @@ export interface PlannedPoint {
   readonly x: number | null
   /**
    * `first`: only the system's first way to read, where ways to read are not what the experiment is about.
+   * `attached`: its first way in which each replica has a client of its own, if it has one.
    */
-  readonly variants: 'all' | 'first'
+  readonly variants: 'all' | 'first' | 'attached'
+  /** The longest time for which new kinds of operations are warmed (see warm-up.ts). */
+  readonly warmingMsMax: number
+  /** The load runs so long before the measured span, also on a warm system. */
   readonly warmUpMs: number
   readonly measureMs: number
   readonly bucketMs: number | null
   /** A failure that is caused under load: SIGKILL to the process that plays a part, then its restart. */
   readonly fault: { readonly part: string; readonly killAtMs: number; readonly restartAtMs: number } | null
-  /**
-   * The percentage of one core that each replica has from this point on; null: no limit, or the one before.
-   */
+  /** The percentage of one core that each replica has; null: no limit. */
   readonly quotaPercent: number | null
   /** Runs beside it, from a load process of its own, and is recorded as a point too. */
   readonly beside: { readonly workload: WorkloadSpec; readonly loop: Loop } | null
@@ -82,13 +83,7 @@ const GOAL_GROUPS = ['catenary-craq', 'bare-relay']
 const GOAL_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
 /** Rounds of the headline of all other systems. */
 const ROUNDS_OF_OTHERS = 3
-/**
- * These run once: a million records, or megabytes, take long to load, and a failure shows more than a rate.
- */
-const ROUNDS: Partial<Record<Experiment, number>> = {
-  ...{ chains: 1, 'key-count': 1, 'value-size': 1, 'open-loop': 1, failure: 1 },
-}
-const ROUNDS_OF_SWEEPS = 2
+const ROUNDS_OF_SWEEPS = 1
 /** Rounds of the groups in which writes wait less than a system's own durability asks for. */
 const ROUNDS_OF_GROUPS = 2
 /**
@@ -120,7 +115,7 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
 function fullRounds({ id }: SystemShape, experiment: Experiment): number {
   if (experiment === 'headline') return GOAL_SYSTEMS.includes(id) ? ROUNDS_OF_GOALS : ROUNDS_OF_OTHERS
   if (id === 'catenary-craq' && GOAL_SWEEPS.includes(experiment)) return ROUNDS_OF_GOALS
-  return ROUNDS[experiment] ?? ROUNDS_OF_SWEEPS
+  return ROUNDS_OF_SWEEPS
 }
 
 function isChosen({ id, kind, onlyIfNamed }: SystemShape, { systems, quick }: PlanOptions): boolean {

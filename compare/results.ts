@@ -4,6 +4,7 @@
  */
 import type { LoadResult, Loop, WorkloadSpec } from './load/task.ts'
 import type { PlanOptions } from './plan.ts'
+import type { WarmUp } from './warm-up.ts'
 
 export const RESULTS_VERSION = 1
 
@@ -82,7 +83,7 @@ export interface Point {
 }
 
 export const EXPERIMENTS = [
-  /** Strong (or stale) reads, writes and mixes at 64 and 1 outstanding: the ratios of the README. */
+  /** Strong (or stale) reads, writes and mixes at 1, 64 and 256 outstanding: the ratios of the README. */
   'headline',
   'read-ratio',
   'ycsb',
@@ -94,6 +95,7 @@ export const EXPERIMENTS = [
   'read-scaling',
   'chains',
   'key-count',
+  'first-minute',
   'failure',
 ] as const
 
@@ -101,6 +103,8 @@ export type Experiment = (typeof EXPERIMENTS)[number]
 
 export interface Run {
   readonly load: LoadResult
+  /** Absent: an earlier point had warmed the system with all of these operations, or it is measured cold. */
+  readonly warmUp?: WarmUp
   /**
    * CPU seconds in the measured span of each server process, by its name; the load generator's is in `load`.
    */

@@ -3,21 +3,27 @@
  * system is written down, and the others are measured all the same.
  */
 import { createHash } from 'node:crypto'
-import { durationText, HEATING_MS, needsLoading, pointMs, visitMs } from './estimate.ts'
+import { durationText, needsLoading, pointMs, visitMs } from './estimate.ts'
 import type { TargetSpec } from './load/target.ts'
 import type { LoadResult, LoadTask, Loop, WorkloadSpec } from './load/task.ts'
 import { type Plan, type PlannedPoint, taskOf, type Visit } from './plan.ts'
 import type { Experiment, Point, Run, SystemRecord } from './results.ts'
 import type { ResultsStore } from './store-results.ts'
 import type { RunningSystem, System, Variant } from './system.ts'
+import { WarmKinds, type WarmUp, warmUp, warmUpMsMin } from './warm-up.ts'
 import { readShare } from './workloads.ts'
 
 /** The effects that the runner has on the world. */
 export interface RunnerTools {
   /** Writes all records of the workload once. */
   load(target: TargetSpec, workload: WorkloadSpec, signal: AbortSignal): Promise<void>
-  /** One load process from its beginning to its end. `onSpan`: called when the measured span begins. */
-  measure(task: LoadTask, how: { signal: AbortSignal; onSpan: () => void }): Promise<LoadResult>
+  /** Runs a task in the load process, or in the one beside it. `onSpan` hears that the span begins. */
+  measure(
+    task: LoadTask,
+    how: { signal: AbortSignal; onSpan?: () => void; isBeside?: true },
+  ): Promise<LoadResult>
+  /** Ends the load processes, so that the next system finds nothing compiled for another one. */
+  endLoads(): void
   /** CPU time of a process so far; null where it is gone. */
   cpuSeconds(pid: number): number | null
   /** Memory that a process has now, in bytes; null where it is gone. */
@@ -55,6 +61,7 @@ export interface RunnerOptions {
 }
 
 const SEED = 1
+const UNLIMITED_PERCENT = 100_000
 
 /** A rate counts as reached at this share of it. */
 const REACHED = 0.97
@@ -117,6 +124,7 @@ class VisitRun {
   readonly #id: string
   #loaded: WorkloadSpec | null = null
   #quotaPercent: number | null = null
+  readonly #warmKinds = new WarmKinds()
   #spentMs = 0
   #measured = 0
 
@@ -146,6 +154,7 @@ class VisitRun {
       return 'nothing'
     } finally {
       progress.doing('stopping')
+      tools.endLoads()
       await running?.stop()
       tools.removeDirectory(directory)
       store.save()
@@ -166,11 +175,11 @@ class VisitRun {
     const processes = await running.processes()
     let failed = 0
     for (const point of this.#visit.points) {
-      for (const variant of point.variants === 'all' ? variantsFor(point, variants) : variants.slice(0, 1)) {
+      for (const variant of variantsFor(point, variants)) {
         if (signal.aborted) return true
         if (this.#isMeasured(point, variant)) continue
         try {
-          await this.#limit(running, point, variant)
+          await this.#fill(point, variants[0] ?? variant)
           await this.#measure(running, point, variant)
         } catch (error) {
           if (signal.aborted) return true
@@ -203,21 +212,38 @@ class VisitRun {
     return { system: this.#id, experiment, variant: variant.name, workload, loop, x }
   }
 
-  /**
-   * Limits the CPU, after a load that lets the code be compiled. Compiled under the limit, it would be
-   * measured cold.
-   */
-  async #limit(running: RunningSystem, point: PlannedPoint, variant: Variant): Promise<void> {
-    const { quotaPercent } = point
-    if (quotaPercent === null || this.#quotaPercent === quotaPercent) return
+  #limit(running: RunningSystem, quotaPercent: number | null): void {
+    if (this.#quotaPercent === quotaPercent) return
     if (running.limit === undefined) throw new Error('its CPU cannot be limited')
-    const { progress, tools, signal } = this.#options
-    await this.#fill(point, variant)
-    progress.doing(`warming up, before ${quotaPercent} % of a core for each`)
-    const task = taskOf({ ...point, warmUpMs: 0, measureMs: HEATING_MS }, variant.target, SEED)
-    await tools.measure(task, { signal, onSpan: () => {} })
-    running.limit(quotaPercent)
+    running.limit(quotaPercent ?? UNLIMITED_PERCENT)
     this.#quotaPercent = quotaPercent
+  }
+
+  /** Warms the system if the point has a new kind of operation. No limit of the CPU holds meanwhile. */
+  async #warm(running: RunningSystem, point: PlannedPoint, variant: Variant): Promise<WarmUp | null> {
+    const hasQuota = point.quotaPercent !== null
+    const msMin = warmUpMsMin(this.#visit.replicas, { isFirst: this.#warmKinds.isEmpty, hasQuota })
+    const way = [variant.name, hasQuota && point.workload.name, point.beside?.workload.name].join()
+    if (point.warmingMsMax === 0 || !this.#warmKinds.add(point, way)) return null
+    const { progress, tools, signal } = this.#options
+    progress.doing(`warming up: ${labelOf(point)}`)
+    this.#limit(running, null)
+    const processes = await running.processes()
+    const cpuSeconds = () => processes.reduce((sum, { pid }) => sum + (tools.cpuSeconds(pid) ?? 0), 0)
+    return warmUp(
+      async (measureMs) => {
+        const before = cpuSeconds()
+        // A cold system may answer nothing in a whole slice, which is no error yet.
+        const task = { ...taskOf(point, variant.target, SEED), warmUpMs: 0, measureMs, tolerateErrors: true }
+        const [load] = await Promise.all([
+          tools.measure(task, { signal }),
+          point.beside && tools.measure({ ...task, ...point.beside }, { signal, isBeside: true }),
+        ])
+        const operations = Math.max(1, load.perSecond * load.seconds)
+        return ((cpuSeconds() - before + load.clientCpuSeconds) * 1e6) / operations
+      },
+      { msMin, msMax: point.warmingMsMax },
+    )
   }
 
   async #fill(point: PlannedPoint, variant: Variant): Promise<void> {
@@ -230,13 +256,15 @@ class VisitRun {
 
   async #measure(running: RunningSystem, point: PlannedPoint, variant: Variant): Promise<void> {
     const { progress, signal, store } = this.#options
-    await this.#fill(point, variant)
+    const warmed = await this.#warm(running, point, variant)
+    this.#limit(running, point.quotaPercent)
     progress.doing(`${labelOf(point)}${point.variants === 'all' ? `, ${variant.name}` : ''}`)
-    const measured = await this.#underLoad(running, point, variant)
+    const measureMs = Math.max(point.measureMs, Math.min((warmed?.ms ?? 0) + 100, point.warmingMsMax))
+    const measured = await this.#underLoad(running, { ...point, measureMs }, variant)
     if (signal.aborted) return
     for (const experiment of point.experiments) {
       const record = { ...this.#identityOf(point, experiment, variant), level: variant.level }
-      store.addRun(record, measured.run)
+      store.addRun(record, { ...measured.run, ...(warmed && { warmUp: warmed }) })
       if (experiment === point.experiments[0]) progress.measured(record, measured.run)
       if (point.beside === null || measured.beside === null) continue
       const nothing = { serverCpuSeconds: {}, traffic: null, events: [] }
@@ -256,6 +284,7 @@ class VisitRun {
   ): Promise<{ run: Run; beside: LoadResult | null }> {
     const { tools, signal } = this.#options
     const task = taskOf(point, variant.target, SEED + this.#visit.round)
+    const processes = await running.processes()
     let beganMs = 0
     let before: Promise<Snapshot> | null = null
     // A fault that was planned must not outlive its point, nor may the load beside it.
@@ -267,7 +296,7 @@ class VisitRun {
         ? Promise.resolve(null)
         : tools.measure(
             { ...task, ...point.beside, seed: task.seed + 1000 },
-            { signal: both, onSpan: () => {} },
+            { signal: both, isBeside: true },
           )
     for (const promise of [faults, beside]) promise.catch(() => {}) // waited for below, or not at all
     try {
@@ -275,16 +304,17 @@ class VisitRun {
         signal,
         onSpan: () => {
           beganMs = tools.nowMs()
-          before = this.#snapshot(running)
+          before = this.#snapshot(running, processes)
           before.catch(() => {})
         },
       })
       const other = await beside
       if (load.errors > 0 && !task.tolerateErrors)
         throw new Error(`${load.errors} operations failed, the first with: ${load.firstError}`)
-      const after = await this.#snapshot(running)
+      const now = point.fault === null ? processes : await running.processes()
+      const after = await this.#snapshot(running, now)
       const difference = between((await before) ?? after, after)
-      const serverMemoryBytes = await this.#memoryOf(running)
+      const serverMemoryBytes = this.#memoryOf(now)
       const events = (await faults).map(({ at, what }) => ({ atMs: Math.round(at - beganMs), what }))
       return { run: { load, ...difference, serverMemoryBytes, events }, beside: other }
     } finally {
@@ -317,15 +347,15 @@ class VisitRun {
     return events
   }
 
-  async #snapshot(running: RunningSystem): Promise<Snapshot> {
+  async #snapshot(running: RunningSystem, processes: Processes): Promise<Snapshot> {
     const { tools } = this.#options
-    const processes = await running.processes()
     const cpuSeconds = new Map(processes.map(({ name, pid }) => [name, tools.cpuSeconds(pid)]))
-    return { cpuSeconds, traffic: await running.traffic() }
+    // The question would take much of a small share of a core.
+    return { cpuSeconds, traffic: this.#quotaPercent === null ? await running.traffic() : null }
   }
 
-  async #memoryOf(running: RunningSystem): Promise<number | null> {
-    const all = (await running.processes()).map(({ pid }) => this.#options.tools.memoryBytes(pid))
+  #memoryOf(processes: Processes): number | null {
+    const all = processes.map(({ pid }) => this.#options.tools.memoryBytes(pid))
     return all.includes(null) ? null : all.reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0)
   }
 
@@ -351,6 +381,8 @@ class VisitRun {
   }
 }
 
+type Processes = Awaited<ReturnType<RunningSystem['processes']>>
+
 interface Snapshot {
   readonly cpuSeconds: ReadonlyMap<string, number | null>
   readonly traffic: Run['traffic']
@@ -373,9 +405,15 @@ function between(before: Snapshot, after: Snapshot): Pick<Run, 'serverCpuSeconds
   return { serverCpuSeconds: Object.fromEntries(cpu), traffic }
 }
 
-/** Ways to read make no difference to what does not read. */
-const variantsFor = ({ workload }: PlannedPoint, variants: readonly Variant[]): readonly Variant[] =>
-  readShare(workload) > 0 ? variants : variants.slice(0, 1)
+function variantsFor(
+  { workload, variants: wanted }: PlannedPoint,
+  variants: readonly Variant[],
+): readonly Variant[] {
+  const way = wanted === 'attached' ? variants.find(({ attached }) => attached !== undefined) : undefined
+  if (way?.attached) return [{ ...way, target: { kind: 'clients', clients: way.attached } }]
+  // Ways to read make no difference to what does not read.
+  return wanted === 'all' && readShare(workload) > 0 ? variants : variants.slice(0, 1)
+}
 
 export const loopText = (loop: Loop): string =>
   loop.type === 'closed' ? `${loop.outstanding} outstanding` : `${loop.perSecond}/s`

@@ -66,6 +66,14 @@ export function pointsOf(results: Results, experiment: Experiment): readonly Poi
   return results.points.filter((point) => point.experiment === experiment && point.runs.length > 0)
 }
 
+/** The points of the headline with one operation outstanding, and with the usual number. */
+export function usualHeadline(results: Results): readonly Point[] {
+  const usual = [1, results.asked?.plan.outstanding ?? 64]
+  return pointsOf(results, 'headline').filter(
+    ({ loop }) => loop.type === 'closed' && usual.includes(loop.outstanding),
+  )
+}
+
 /** One system read in one way, as a report names it. */
 export function nameOf(
   results: Results,
@@ -190,9 +198,13 @@ export function contestTitle({ workload, outstanding, group, measure }: Contest)
   return `${what}, ${outstanding} outstanding${measure === 'latency' ? ', median' : ''}`
 }
 
+/** Names a line of reads, and says so if writes are mixed in. */
+const lineNameOf = (results: Results, point: Point): string =>
+  `${nameOf(results, point)}${readShare(point.workload) === 1 ? '' : `, ${point.workload.name}`}`
+
 /** How the rate of each way to read grows with `x`, from the least to the most. */
 export function growths(results: Results, experiment: Experiment) {
-  const lines = byName(pointsOf(results, experiment), (point) => nameOf(results, point))
+  const lines = byName(pointsOf(results, experiment), (point) => lineNameOf(results, point))
   return [...lines].flatMap(([name, points]) => {
     const sorted = points.sort((a, b) => (a.x ?? 0) - (b.x ?? 0))
     const [first, last] = [sorted[0] as Point, sorted.at(-1) as Point]

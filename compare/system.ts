@@ -21,6 +21,8 @@ export interface Variant {
   readonly name: string
   readonly level: ReadLevel
   readonly target: TargetSpec
+  /** One client for each replica, which reads only there. Absent: not every replica answers such reads. */
+  readonly attached?: readonly TargetSpec[]
 }
 
 export interface RunningSystem {

@@ -3,16 +3,20 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { loadRecords } from './load/load-records.ts'
-import { runLoadProcess } from './load/run-load-process.ts'
+import { LoadProcesses } from './load/run-load-process.ts'
 import { cpuSecondsOf, memoryBytesOf } from './process-cpu.ts'
 import type { RunnerTools } from './runner.ts'
 
 /** @param directory - holds the data of the systems, on the file system that is measured. */
 export function runnerTools(directory: string): RunnerTools {
   let visits = 0
+  const processes = { main: new LoadProcesses(), beside: new LoadProcesses() }
   return {
     load: loadRecords,
-    measure: runLoadProcess,
+    measure: (task, how) => processes[how.isBeside ? 'beside' : 'main'].run(task, how),
+    endLoads() {
+      for (const some of Object.values(processes)) some.end()
+    },
     cpuSeconds: cpuSecondsOf,
     memoryBytes: memoryBytesOf,
     isAlive(pid) {

@@ -3,6 +3,8 @@ import type { KeyChooser, WorkloadSpec } from './load/task.ts'
 import { ZIPFIAN_CONSTANT } from './workload/zipfian.ts'
 
 export const RECORDS = 10_000
+/** The headline also measures with so many operations outstanding. */
+export const DEEP = 256
 const UNIFORM: KeyChooser = { type: 'uniform' }
 
 /** Ends the name of the writes beside reads, where something dies. */

@@ -1,4 +1,3 @@
-import { cpus } from 'node:os'
 import { EXPERIMENTS } from '../../compare/results.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
@@ -20,9 +19,11 @@ export const compareCommand = command({
     rounds: number(
       'How often each point is measured. Default: 5 for what the goals speak of, 1 to 3 for the rest; quick: 1',
     ),
-    seconds: number('How long each point is measured. Default: 1 or 2'),
+    seconds: number(
+      'How long each point is measured, and at most warmed. Default: 1, or longer than its warm-up took',
+    ),
     values: numberOr(100, 'Bytes of a value'),
-    outstanding: numberOr(64, 'Operations in flight, besides 1'),
+    outstanding: numberOr(64, 'Operations in flight, besides 1 and 256'),
     'delay-ms': numberOr(
       0,
       'With --only losses: additional time of each link between the servers of Redis Cluster, each way',
@@ -42,6 +43,7 @@ export const compareCommand = command({
   },
   examples: {
     '$0 compare --quick': 'a first impression, and catenary-comparison/report.html',
+    '$0 compare --rounds 1': 'everything once',
     '$0 compare': 'everything, round after round',
     '$0 compare --systems catenary-craq,etcd --only headline,failure': 'less',
     '$0 compare --only losses --rounds 3': 'three kills of each leader under real clients',
@@ -83,7 +85,6 @@ export const compareCommand = command({
         valueBytes: wholeWithin(args.values, '--values', 1, 1_000_000),
         outstanding: wholeWithin(args.outstanding, '--outstanding', 2, 10_000),
         long: args.long,
-        cores: cpus().length,
       },
       paper: args.paper,
       out: args.out,

@@ -16,9 +16,14 @@ const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
 /** @throws where no server of the cluster tells of its chains. */
 export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Promise<Target> {
-  const { servers, transport, reads: policy } = spec
+  const { servers, transport, reads: policy, zone } = spec
   const consistency = { type: spec.consistency }
-  const engine = await startEngine({ servers, transport, connectTimeoutMs: TIMEOUT_MS })
+  const engine = await startEngine({
+    servers,
+    transport,
+    ...(zone && { zone }),
+    connectTimeoutMs: TIMEOUT_MS,
+  })
   const read = (place: Place, command: ReadCommand, done: Done) => {
     const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: 0, consistency, policy }
     engine.submit({ type: 'read', place, command, ...how }, waiterOf(done))

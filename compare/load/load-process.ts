@@ -1,4 +1,4 @@
-/** A load process: its parent sends it one task, and it answers with what it counted. */
+/** A load process: its parent sends it one task after another, and it answers each with what it counted. */
 import { openTarget } from './open-target.ts'
 import { runLoad } from './run-load.ts'
 import type { LoadResult, LoadTask } from './task.ts'
@@ -24,9 +24,8 @@ async function work(task: LoadTask): Promise<void> {
   } catch (error) {
     await tell({ type: 'failed', message: error instanceof Error ? error.message : String(error) })
   }
-  process.exit(0)
 }
 
 process.once('disconnect', () => process.exit(0))
 process.once('SIGINT', () => {}) // of the terminal, which sends it to all: this process ends with its parent
-process.once('message', (task: LoadTask) => void work(task))
+process.on('message', (task: LoadTask) => void work(task))

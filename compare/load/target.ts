@@ -41,7 +41,10 @@ export type TargetSpec =
       readonly transport: string
       readonly reads: ReadPolicy
       readonly consistency: 'strong' | 'eventual'
+      readonly zone?: string
     }
+  /** Several clients with equal shares of the outstanding operations. None of them waits for another. */
+  | { readonly kind: 'clients'; readonly clients: readonly TargetSpec[] }
   /** A bare yardstick: one process, or a row of them, without any protocol. */
   | { readonly kind: 'bare'; readonly port: number; readonly codec: 'fields' | 'fixed' }
   | PeerSpec

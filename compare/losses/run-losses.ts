@@ -57,7 +57,7 @@ export async function measureLosses(store: Store, library: Library, options: Los
 function endpointsOf(target: TargetSpec | undefined): readonly string[] {
   if (target?.kind === 'catenary') return target.servers
   if (target?.kind === 'redis') return [target.endpoint, ...(target.replicas ?? [])]
-  return target === undefined || target.kind === 'bare' ? [] : target.endpoints
+  return target !== undefined && 'endpoints' in target ? target.endpoints : []
 }
 
 async function measure(

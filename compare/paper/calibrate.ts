@@ -1,7 +1,7 @@
 /** Turns the measurements of a comparison into the prices of a simulation. */
 import type { Point, Results, Run } from '../results.ts'
 import { spreadOf } from '../statistics.ts'
-import { pointsOf } from '../summary.ts'
+import { usualHeadline } from '../summary.ts'
 import type { MeasuredNumbers } from './cluster/costs.ts'
 
 /**
@@ -18,7 +18,7 @@ const ACK_SHARE = 0.1
  * const costs = measuredCosts(measuredNumbers(results))
  */
 export function measuredNumbers(results: Results, system = 'catenary-craq'): MeasuredNumbers {
-  const headline = pointsOf(results, 'headline').filter((point) => point.system === system)
+  const headline = usualHeadline(results).filter((point) => point.system === system)
   const strong = headline.filter(({ level }) => level === 'linearizable')
   const reads = busiest(strong.filter((point) => point.workload.shares.read === 1))
   const writes = busiest(headline.filter((point) => point.workload.shares.update === 1))

@@ -125,7 +125,11 @@ export function scalingChart(results: Results): LineChart {
   const first = ours?.[0]
   if (ours === undefined || first === undefined) return chart
   const points = ours.map(({ x }) => ({ x, y: (first.y * x) / first.x }))
-  return { ...chart, ideal: { name: 'perfect scaling', points } }
+  const mixed = sweepChart(results, { experiment: 'read-scaling', workload: '95 % reads', name: 'replicas' })
+  const withWrites = mixed.series.map(({ name, look, points }): Series => {
+    return { name: `${name}, 5 % writes`, look: { ...look, mark: 'ring' }, points }
+  })
+  return { ...chart, series: [...chart.series, ...withWrites], ideal: { name: 'perfect scaling', points } }
 }
 
 /** `1 kB`, not `1.00 kB`. */

@@ -5,6 +5,7 @@ import { latencyText, rateText } from '../number-text.ts'
 import type { Results } from '../results.ts'
 import { type Contest, contests, contestTitle, nameOf, OURS, pointsOf, rateMatrix } from '../summary.ts'
 import { contestHead, contestRows, GOAL_HEAD, goalRows } from '../table.ts'
+import { WARM_UP_RULE } from '../warm-up.ts'
 import { barChart } from './bar-chart.ts'
 import {
   contestBars,
@@ -17,6 +18,7 @@ import {
 } from './charts.ts'
 import { type LineChart, lineChart } from './line-chart.ts'
 import { FILE_STYLE } from './style.ts'
+import { FIRST_MINUTE_HEAD, FIRST_MINUTE_LEAD, firstMinuteRows, WARM_UP_HEAD, warmUpRows } from './warmth.ts'
 
 interface ComparisonFile {
   /** The path from the documents' folder. */
@@ -48,7 +50,7 @@ const WIDE = { width: 860, height: 340 }
 
 function picturesOf(results: Results): Picture[] {
   const bars = contests(results).map((contest) => ({
-    name: slug(`${contest.group}-${contest.workload}-${contest.outstanding === 1 ? 1 : 'many'}`),
+    name: slug(`${contest.group}-${contest.workload}-${contest.outstanding}`),
     title: contestTitle(contest),
     svg: barChart(contestBars(contest), 640),
   }))
@@ -103,6 +105,8 @@ function markdown(results: Results, pictures: readonly Picture[]): string {
       (contest) =>
         `### ${contestTitle(contest)}\n\n${pictureOf(pictures, contestTitle(contest))}\n\n${contestTable(contest)}`,
     ),
+    ...tableSection('Warming up', WARM_UP_RULE, [WARM_UP_HEAD, ...warmUpRows(results)]),
+    ...tableSection('The first minute', FIRST_MINUTE_LEAD, [FIRST_MINUTE_HEAD, ...firstMinuteRows(results)]),
     ...ycsbTable(results),
     ...pictures
       .filter(({ title }) => !contests(results).some((contest) => contestTitle(contest) === title))
@@ -142,6 +146,9 @@ function contestTable(contest: Contest): string {
   })
   return mdTable(contestHead(contest), rows)
 }
+
+const tableSection = (title: string, lead: string, [head = [], ...rows]: readonly string[][]): string[] =>
+  rows.length === 0 ? [] : [`## ${title}`, lead, mdTable(head, rows)]
 
 function goalTable(results: Results): string[] {
   const found = goals(results)

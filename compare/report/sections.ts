@@ -20,8 +20,10 @@ import {
   rateOf,
   syncsOf,
   systemOf,
+  usualHeadline,
 } from '../summary.ts'
 import { GOAL_HEAD } from '../table.ts'
+import { WARM_UP_RULE } from '../warm-up.ts'
 import { barChart } from './bar-chart.ts'
 import {
   contestBars,
@@ -35,6 +37,7 @@ import {
   sweepChart,
 } from './charts.ts'
 import { cards, drawing, htmlTable, lineFigure, type Section } from './section.ts'
+import { FIRST_MINUTE_HEAD, FIRST_MINUTE_LEAD, firstMinuteRows, WARM_UP_HEAD, warmUpRows } from './warmth.ts'
 
 export const MEASURED_SECTIONS: readonly Section[] = [
   {
@@ -58,6 +61,18 @@ export const MEASURED_SECTIONS: readonly Section[] = [
       ),
   },
   {
+    id: 'warm-up',
+    title: 'Warming up',
+    lead: WARM_UP_RULE,
+    body: (results) => tableCard(WARM_UP_HEAD, warmUpRows(results)),
+  },
+  {
+    id: 'first-minute',
+    title: 'The first minute',
+    lead: FIRST_MINUTE_LEAD,
+    body: (results) => tableCard(FIRST_MINUTE_HEAD, firstMinuteRows(results)),
+  },
+  {
     id: 'read-ratio',
     title: 'From reads to writes',
     lead: 'The share of reads falls from left to right. Dashed lines may read stale values. The scale is logarithmic: equal steps are equal factors.',
@@ -72,7 +87,7 @@ export const MEASURED_SECTIONS: readonly Section[] = [
   {
     id: 'scaling',
     title: 'More replicas',
-    lead: 'On one machine all replicas share its processors, so that more of them cannot read faster. With an equal share of CPU for each, as if each had a small machine to itself, the protocol shows: who may answer reads decides.',
+    lead: 'On one machine all replicas share its processors, so that more of them cannot read faster. With 5 % of a core and one client for each, as if each had a small machine to itself, the protocol shows: who may answer reads decides.',
     body: scalingFigures,
   },
   {
@@ -149,6 +164,9 @@ export const MEASURED_SECTIONS: readonly Section[] = [
   },
 ]
 
+const tableCard = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
+  rows.length === 0 ? '' : `<div class="card">${htmlTable(head, rows)}</div>`
+
 function goalTable(results: Results): string {
   const found = goals(results)
   if (found.length === 0) return ''
@@ -177,7 +195,7 @@ const latencyAt = ({ runs }: Point, field: Percentile) =>
   latencyText(medianOf(runs.map(({ load }) => load.all[field])))
 
 function latencyFigures(results: Results): string {
-  const headline = pointsOf(results, 'headline').filter(
+  const headline = usualHeadline(results).filter(
     // Reads wait for no disk: those of every group are alike.
     (point) => point.workload.name === 'reads' || groupOf(results, point) === 'durable',
   )
@@ -223,7 +241,7 @@ function scalingFigures(results: Results): string {
 function costTable(results: Results): string {
   const textOf = (spread: Spread | null, text: (value: number) => string) =>
     spread === null ? '' : text(spread.median)
-  const rows = pointsOf(results, 'headline').flatMap((point) => {
+  const rows = usualHeadline(results).flatMap((point) => {
     const { loop, workload } = point
     const cpu = cpuUsOf(point)
     if (cpu === null || loop.type !== 'closed' || loop.outstanding === 1) return []
@@ -241,10 +259,9 @@ function costTable(results: Results): string {
       ],
     ]
   })
-  if (rows.length === 0) return ''
   rows.sort((a, b) => (a[1] ?? '').localeCompare(b[1] ?? ''))
   const head = ['', 'operation', 'CPU time', 'messages', 'bytes between servers', 'disk syncs', 'memory']
-  return `<div class="card">${htmlTable(head, rows)}</div>`
+  return tableCard(head, rows)
 }
 
 /** Systems down, workloads across, rates inside. */

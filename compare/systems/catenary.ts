@@ -115,7 +115,7 @@ export function catenarySystem(name: FlavourName): System {
       try {
         const cluster = await startLocalCluster({
           ...{ directory, entry: builtFile(ENTRY), servers: replicas, chains, replication: replicas },
-          ...{ protocol, durability: durability.store, transport, env, logLevel: 'warn' },
+          ...{ protocol, durability: durability.store, transport, env, logLevel: 'warn', ownZones: true },
           ...(name === 'redis' ? { redis: 'cluster' } : {}),
         })
         const flags = [
@@ -132,10 +132,16 @@ export function catenarySystem(name: FlavourName): System {
         return {
           ...running(cluster, broker),
           record: { id, title, kind, version, replicas, durability: durability.says, flags, client },
-          variants: ways.slice(0, replicas > 1 ? undefined : 1).map((way) => {
+          variants: ways.map((way) => {
             const { name, level, reads, consistency } = way
             const target = redis ?? { kind: 'catenary', servers, transport, reads, consistency }
-            return { name, level, target }
+            if (target.kind !== 'catenary' || reads !== 'spread') return { name, level, target }
+            const attached = cluster.servers.map(({ name: zone }) => ({
+              ...target,
+              reads: 'nearest' as const,
+              zone,
+            }))
+            return { name, level, target, attached }
           }),
         }
       } catch (error) {

@@ -47,7 +47,10 @@ export function peerSystem(peer: Peer): System {
     const endpoints = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
     return {
       record: { id, title, kind, replicas: members.length, ...peer.describe(options) },
-      variants: peer.variants(endpoints, options),
+      variants: peer.variants(endpoints, options).map(({ target, ...variant }) => ({
+        ...{ ...variant, target },
+        ...('endpoints' in target && { attached: endpoints.map((one) => ({ ...target, endpoints: [one] })) }),
+      })),
       processes: () =>
         Promise.all(
           group.running.map(async ({ name, pid }) => {

@@ -33,6 +33,8 @@ export interface LocalClusterOptions {
    * is started.
    */
   readonly ensemble?: { readonly addresses: readonly string[]; readonly tickMs: number }
+  /** Puts each data server into a zone that has its name. Default: false. */
+  readonly ownZones?: boolean
   readonly servers?: number
   readonly chains?: number
   readonly replication?: number
@@ -363,6 +365,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       // These servers need no separate port for each other.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
+      ...(options.ownZones ? ['--zone', name] : []),
       ...['--coordinator-tick', String(options.ensemble?.tickMs ?? 0)],
     ]),
   )

@@ -44,13 +44,14 @@ export function fakeWorld(): FakeWorld {
         void log.push(`load ${nameOf(target)} ${workload.recordCount}x${workload.valueBytes}`),
       measure: async (task, { signal, onSpan }) => {
         log.push(`measure ${nameOf(task.target)} ${task.workload.name}`)
-        onSpan()
+        onSpan?.()
         await world.onMeasure(task)
         signal.throwIfAborted()
-        cpu += 1
+        cpu += task.measureMs / 1000
         now += task.measureMs
         return madeResult(task)
       },
+      endLoads: () => {},
       cpuSeconds: () => cpu,
       memoryBytes: () => 50_000_000,
       isAlive: (pid) => alive.has(pid),
@@ -68,7 +69,7 @@ const nameOf = (target: TargetSpec) => (target.kind === 'redis' ? target.endpoin
 function madeResult(task: LoadTask): LoadResult {
   const [point] = FIXTURE.points
   if (point?.runs[0] === undefined) throw new Error('the fixture is empty')
-  return { ...point.runs[0].load, seconds: task.measureMs / 1000, perSecond: 1000 }
+  return { ...point.runs[0].load, seconds: task.measureMs / 1000, perSecond: 1000, clientCpuSeconds: 0 }
 }
 
 let pids = 1000
@@ -120,6 +121,7 @@ export function plannedPoint(change: Partial<PlannedPoint> = {}): PlannedPoint {
     loop: { type: 'closed', outstanding: 64 },
     x: null,
     variants: 'first',
+    warmingMsMax: 0,
     warmUpMs: 100,
     measureMs: 1000,
     bucketMs: null,

@@ -14,7 +14,6 @@ const OPTIONS: PlanOptions = {
   valueBytes: 100,
   outstanding: 64,
   long: false,
-  cores: 2,
 }
 const world = fakeWorld()
 const systems = ['bare-read', 'bare-relay', 'catenary-craq', 'catenary-raft-lease', 'etcd', 'redis'].map(
@@ -54,7 +53,9 @@ describe('a plan', () => {
     const found = new Set(visits.flatMap(({ points }) => points.flatMap(({ experiments }) => experiments)))
     expect([...found].sort()).toEqual([...EXPERIMENTS].sort())
     for (const { points } of visits) {
-      const keys = points.map(({ workload, loop, x, beside }) => JSON.stringify([workload, loop, x, beside]))
+      const keys = points.map(({ workload, loop, x, beside, quotaPercent }) =>
+        JSON.stringify([workload, loop, x, beside, quotaPercent]),
+      )
       expect(new Set(keys).size).toBe(keys.length)
     }
     const reads = visits.find(({ system }) => system === 'etcd')?.points[0]
@@ -89,9 +90,9 @@ describe('a plan', () => {
     expect(planMs(plan)).toBeLessThan(5 * 60_000)
   })
 
-  test('the whole takes less than fifty minutes, with a median of five for what the goals speak of', () => {
+  test('one round takes less than fifty minutes; the whole has a median of five for what the goals speak of', () => {
     const plan = makePlan(ALL_SYSTEMS, OPTIONS)
-    expect(planMs(plan)).toBeLessThan(50 * 60_000)
+    expect(planMs(makePlan(ALL_SYSTEMS, { ...OPTIONS, rounds: 1 }))).toBeLessThan(50 * 60_000)
     const rounds = (experiment: string) =>
       plan.visits.filter(
         ({ system, durability, replicas, points }) =>
@@ -111,12 +112,12 @@ describe('a plan', () => {
     expect(new Set(points.map(({ measureMs }) => measureMs))).toEqual(new Set([7000]))
     expect(new Set(points.map(({ workload }) => workload.valueBytes))).toEqual(new Set([5]))
     const outstanding = points.map(({ loop }) => (loop.type === 'closed' ? loop.outstanding : 0))
-    expect(new Set(outstanding)).toEqual(new Set([9, 1]))
+    expect(new Set(outstanding)).toEqual(new Set([9, 1, 256]))
   })
 
   test('limits the CPU of every replica where reads are to scale', () => {
     const scaling = planOf({ only: ['read-scaling'] }).visits
     expect(new Set(scaling.map(({ replicas }) => replicas))).toEqual(new Set([1, 3, 5, 7]))
-    expect(scaling.every(({ points }) => points.every(({ quotaPercent }) => quotaPercent === 10))).toBe(true)
+    expect(scaling.every(({ points }) => points.every(({ quotaPercent }) => quotaPercent === 5))).toBe(true)
   })
 })

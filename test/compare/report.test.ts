@@ -59,7 +59,7 @@ describe('what the numbers come to', () => {
     expect(at('Reads, 64 outstanding', /^Bare/)).toMatchObject({ goal: '≥ 0.6', met: true })
     expect(at('Reads, 64 outstanding', /^Bare/)?.numbers).toMatch(/^\d+k\/s : \d+k\/s$/)
     expect(at('One read at a time', /^etcd/)).toMatchObject({ goal: '≤ 1×', met: true })
-    expect(at('Reads of 7 replicas, equal CPU each', /one/)).toMatchObject({ goal: '≥ 6.8×' })
+    expect(at('Reads of 7 replicas, equal CPU each', /one/)).toMatchObject({ goal: '≥ 6.4×' })
     const met = found.filter((goal) => goal.met).length
     expect(goalsText(found)).toBe(`${met} of ${found.length} goals met`)
     expect(goals(faster('catenary-craq', 20)).filter((goal) => goal.met).length).toBeGreaterThan(met)

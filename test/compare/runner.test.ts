@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import { runPlan } from '../../compare/runner.ts'
 import { ResultsStore, readResults } from '../../compare/store-results.ts'
+import { warmUp } from '../../compare/warm-up.ts'
 import { mix } from '../../compare/workloads.ts'
 import {
   type FakeWorld,
@@ -116,17 +117,40 @@ describe('a run', () => {
     expect(events).toEqual(['p1 (leader) killed', 'p1 restarted'])
   })
 
-  test('CPU is limited once the records are there and the code is hot', async () => {
+  test('warms each kind of operation once, without a limit of the CPU, and measures for longer than that', async () => {
     const world = fakeWorld()
-    const points = [
-      plannedPoint({ x: 3 }),
-      plannedPoint({ quotaPercent: 10, variants: 'all', experiments: ['read-scaling'] }),
-    ]
+    world.onMeasure = ({ measureMs }) => void world.log.push(String(measureMs))
+    const points = [100, 50, 0].map((percent) =>
+      plannedPoint({
+        workload: mix(percent, { valueBytes: 100 }),
+        quotaPercent: percent === 100 ? 5 : null,
+        warmingMsMax: 20_000,
+      }),
+    )
     const visits = [plannedVisit('etcd', { points })]
-    await runPlan(runnerOptions(world, { visits, systems: [fakeSystem(world, 'etcd')] }))
-    const measure = 'measure etcd reads'
-    expect(world.log.slice(3)).toEqual([measure, measure, 'limit 10', measure, measure, 'stop etcd'])
+    const options = runnerOptions(world, { visits, systems: [fakeSystem(world, 'etcd')] })
+    await runPlan(options)
+    const [reads, mixed, writes] = options.store.results.points.map(({ runs }) => runs[0])
+    const steps = world.log.filter((line) => /^(limit|\d)/.test(line)).join()
+    expect(steps).toMatch(/^600,(\d+,)+limit 5,\d+,limit 100000,600,600,600,1900,1000$/)
+    expect(reads?.warmUp?.ms).toBeGreaterThan(5500)
+    expect(reads?.load.seconds).toBeGreaterThan((reads?.warmUp?.ms ?? 0) / 1000)
+    expect([mixed?.warmUp?.ms, writes?.warmUp]).toEqual([1800, undefined])
   })
+
+  test.each([
+    { costs: [90, 50, 60, 30, 29, 31, 10], slices: 6, isSettled: true },
+    { costs: [900, 700, 500, 300, 200, 100, 50, 20, 10], slices: 7, isSettled: false },
+  ])(
+    'a warm-up ends when its cost stands still, or its time is up: $costs',
+    async ({ costs, slices, isSettled }) => {
+      const left = [...costs]
+      expect(await warmUp(async () => left.shift() ?? 0, { msMin: 0, msMax: 5000 })).toMatchObject({
+        costsUs: costs.slice(0, slices),
+        isSettled,
+      })
+    },
+  )
 })
 
 describe('what goes wrong', () => {

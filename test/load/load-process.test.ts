@@ -1,17 +1,20 @@
 /** Real load processes: they run what the build made of compare/load (npm test builds first). */
-import { describe, expect, test } from 'vitest'
-import { runLoadProcess } from '../../compare/load/run-load-process.ts'
+import { afterAll, describe, expect, test } from 'vitest'
+import { LoadProcesses } from '../../compare/load/run-load-process.ts'
 import { runBareServer } from '../../compare/yardsticks/bare-server.ts'
 import { loadTask } from './fake-target.ts'
 
 const bare = (port: number) => ({ kind: 'bare', port, codec: 'fixed' }) as const
 const startBare = async () => bare(await runBareServer({ codec: 'fixed', port: 0, next: null, file: null }))
 
+const processes = new LoadProcesses()
+afterAll(() => processes.end())
+
 describe('a load process', () => {
   test('measures, and says when its span begins', async () => {
     const target = await startBare()
     let spans = 0
-    const result = await runLoadProcess(loadTask({ target, bucketMs: 50 }), { onSpan: () => spans++ })
+    const result = await processes.run(loadTask({ target, bucketMs: 50 }), { onSpan: () => spans++ })
     expect(spans).toBe(1)
     expect(result.errors).toBe(0)
     expect(result.all.count).toBeGreaterThan(10)
@@ -20,17 +23,17 @@ describe('a load process', () => {
   })
 
   test('nobody there is a failure in words', async () => {
-    await expect(runLoadProcess(loadTask({ target: bare(1) }))).rejects.toThrow('ECONNREFUSED')
+    await expect(processes.run(loadTask({ target: bare(1) }))).rejects.toThrow('ECONNREFUSED')
   })
 
   test('the signal ends it', async () => {
     const target = await startBare()
     const stop = new AbortController()
-    const running = runLoadProcess(loadTask({ target, measureMs: 60_000 }), {
+    const running = processes.run(loadTask({ target, measureMs: 60_000 }), {
       signal: stop.signal,
       onSpan: () => stop.abort(new Error('enough')),
     })
     await expect(running).rejects.toThrow('enough')
-    await expect(runLoadProcess(loadTask({ target }), { signal: stop.signal })).rejects.toThrow('enough')
+    await expect(processes.run(loadTask({ target }), { signal: stop.signal })).rejects.toThrow('enough')
   })
 })

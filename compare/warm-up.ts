@@ -1,0 +1,75 @@
+/**
+ * Warms a system up before it is measured, by one rule for all. A JVM or a Node.js process compiles its code
+ * while it works, and needs several times as much processor time for an operation until it has.
+ */
+import type { Loop, WorkloadSpec } from './load/task.ts'
+
+export interface WarmUp {
+  readonly ms: number
+  /** Processor time of servers and load for one operation in each slice, in microseconds. */
+  readonly costsUs: readonly number[]
+  /** False: the time was up while the cost was still falling. */
+  readonly isSettled: boolean
+}
+
+/** The first slices are so long. Later ones take a quarter of the time so far, because gains come slower. */
+const SLICE_MS = 600
+/** A slice counts as cheaper if it costs this share less than every earlier one. */
+const GAIN = 0.05
+const CALM_SLICES = 2
+/** While the compilers of many processes queue for a few cores, the cost stands still at a high level. */
+const REPLICA_MS = 1500
+/** Work that is left over weighs much in a small share of a core, such as a store's batch after 5 s. */
+const BEFORE_QUOTA_MS = 5500
+
+/** Returns the least time of a warm-up. `isFirst`: the system has had none yet. */
+export const warmUpMsMin = (
+  replicas: number,
+  { isFirst, hasQuota }: { isFirst: boolean; hasQuota: boolean },
+): number => Math.max(isFirst ? REPLICA_MS * replicas : 0, hasQuota ? BEFORE_QUOTA_MS : 0)
+
+export const WARM_UP_RULE =
+  `Each kind of operation runs in slices until ${CALM_SLICES} slices in a row have not lowered its processor ` +
+  `time by ${GAIN * 100} %, and is then measured for longer than that took. ` +
+  `The first warm-up after a start lasts at least ${REPLICA_MS / 1000} s for each replica. The rule is the same for all systems.`
+
+/** @param runSlice - runs the load for so many milliseconds, and returns the cost of an operation. */
+export async function warmUp(
+  runSlice: (ms: number) => Promise<number>,
+  { msMin, msMax }: { readonly msMin: number; readonly msMax: number },
+): Promise<WarmUp> {
+  const costsUs: number[] = []
+  let [ms, calm] = [0, 0]
+  while (calm < CALM_SLICES || ms < msMin) {
+    const sliceMs = Math.max(SLICE_MS, Math.round(ms / 4))
+    if (ms + sliceMs >= msMax) break
+    const costUs = await runSlice(sliceMs)
+    calm = costUs <= (1 - GAIN) * Math.min(...costsUs) ? 0 : calm + 1
+    costsUs.push(costUs)
+    ms += sliceMs
+  }
+  return { ms, costsUs, isSettled: calm >= CALM_SLICES }
+}
+
+/** Remembers which kinds of operations a running system has been warmed with. */
+export class WarmKinds {
+  readonly #kinds = new Set<string>()
+
+  get isEmpty(): boolean {
+    return this.#kinds.size === 0
+  }
+
+  /**
+   * Notes the kinds of a load. Each way to read is a kind. So is an operation that comes alone, because it
+   * spends its time in code that a batch runs only once.
+   *
+   * @returns whether any of them is new.
+   */
+  add({ workload, loop }: { readonly workload: WorkloadSpec; readonly loop: Loop }, way: string): boolean {
+    const { size } = this.#kinds
+    const isAlone = loop.type === 'closed' && loop.outstanding === 1
+    for (const type of Object.keys(workload.shares))
+      this.#kinds.add(`${type === 'read' || type === 'scan' ? `${type} ${way}` : 'write'} ${isAlone}`)
+    return this.#kinds.size > size
+  }
+}
