@@ -53,7 +53,7 @@ export const prefixOption = {
 } as const
 
 export const outstandingOption = {
-  outstanding: textOr('256', 'Number of puts that may wait for an answer'),
+  outstanding: textOr('2048', 'Number of records that may wait for an answer'),
 } as const
 
 export const logOption = {

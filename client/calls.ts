@@ -9,20 +9,30 @@ import type {
 } from '../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import { KEYS_PER_COMMAND_MAX } from '../protocol/limits.ts'
 import { bytesOfCommand } from '../protocol/message-bytes.ts'
 import { encodeProgram, type ProgramAnswer, programAnswerOf } from '../protocol/programs.ts'
 import { slotOf } from '../protocol/slots.ts'
-import { type Bytes, badArgument, toArguments, toConsistency, toPolicy, toTimeout } from './arguments.ts'
+import {
+  type Bytes,
+  badArgument,
+  toArguments,
+  toConsistency,
+  toKey,
+  toPolicy,
+  toTimeout,
+} from './arguments.ts'
 import type { OperationResult, Place, ReadPolicy } from './core/events.ts'
 import type { Engine } from './engine.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
-import { collectionIn, refusalOf, statusOf } from './results.ts'
+import { collectionIn, refusalOf, statusOf, valuesOf } from './results.ts'
+import type { StoredValue } from './stored-value.ts'
 import { keyOf } from './transaction.ts'
 
 type Failed = (error: Error) => void
 
 /** A key, and its place in the caller's list. */
-export interface KeyAt {
+interface KeyAt {
   readonly key: Key
   readonly index: number
 }
@@ -57,6 +67,39 @@ export class Calls {
     const cached = consistency === 'strong' && keys.length === 1 ? this.#engine.cached(first) : null
     if (cached !== null) return check(cached)
     this.#submitRead({ type: 'slot', slot: slotOf(first) }, { type: 'get', keys }, options, check, failed)
+  }
+
+  /** Reads keys of any chains. The values come in the order of the keys. */
+  readMany(keys: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
+    return new Promise((resolve, reject) => {
+      if (keys.length > KEYS_PER_COMMAND_MAX)
+        throw badArgument(`getMany: ${keys.length} keys; the limit is ${KEYS_PER_COMMAND_MAX}`)
+      const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
+      let missing = 0
+      const read = (wanted: readonly KeyAt[]) => {
+        const groups = this.#groupByChain(wanted)
+        missing += groups.length
+        for (const group of groups) {
+          const done = (result: OperationResult) => {
+            const found = valuesOf(result)
+            group.forEach(({ index }, i) => {
+              values[index] = found[i] ?? null
+            })
+            if (--missing === 0) resolve(values)
+          }
+          const failed = (error: Error) => {
+            // Slots have moved meanwhile, and these keys do not share a chain any more.
+            if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
+            missing--
+            read(group)
+          }
+          const keysOfChain = group.map((item) => item.key)
+          this.read(keysOfChain, options, done, failed)
+        }
+      }
+      if (keys.length === 0) return resolve(values)
+      read(keys.map((key, index) => ({ key: toKey(key), index })))
+    })
   }
 
   /** Asks one chain, whichever keys it has. */
@@ -165,7 +208,7 @@ export class Calls {
   }
 
   /** Groups keys by the chain that has them. */
-  groupByChain(keys: readonly KeyAt[]): KeyAt[][] {
+  #groupByChain(keys: readonly KeyAt[]): KeyAt[][] {
     const groups = new Map<string | null, KeyAt[]>()
     for (const item of keys) {
       const chain = this.#engine.chainOf(item.key)

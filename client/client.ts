@@ -1,8 +1,6 @@
 import type { CollectionType } from '../protocol/collections.ts'
 import type { WriteCommand } from '../protocol/commands.ts'
-import { StoreError } from '../protocol/errors.ts'
 import { asMillis } from '../protocol/ids.ts'
-import { KEYS_PER_COMMAND_MAX } from '../protocol/limits.ts'
 import {
   type Bytes,
   badArgument,
@@ -17,7 +15,7 @@ import {
   toValue,
   toVersion,
 } from './arguments.ts'
-import { Calls, type KeyAt } from './calls.ts'
+import { Calls } from './calls.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
 import type { Engine } from './engine.ts'
 import { Hash } from './hash.ts'
@@ -86,6 +84,14 @@ export class Client {
   }
 
   /**
+   * Names the chain that has a key, as far as this client knows; null: none has. Keys of one chain may share
+   * a transaction. The answer changes when slots move, and only a common `{tag}` keeps keys together.
+   */
+  chainOf(key: Bytes): string | null {
+    return this.#engine.chainOf(toKey(key))
+  }
+
+  /**
    * Reads one key from any replica of its chain (CRAQ §2.3).
    *
    * With `consistency: 'strong'`, the default, the read is linearizable: it sees every write acknowledged
@@ -122,35 +128,7 @@ export class Client {
    * const [name, mail] = await client.getMany(['{user:42}.name', '{user:42}.mail'])
    */
   getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
-    return new Promise((resolve, reject) => {
-      if (keys.length > KEYS_PER_COMMAND_MAX)
-        throw badArgument(`getMany: ${keys.length} keys; the limit is ${KEYS_PER_COMMAND_MAX}`)
-      const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
-      let missing = 0
-      const read = (wanted: readonly KeyAt[]) => {
-        const groups = this.#calls.groupByChain(wanted)
-        missing += groups.length
-        for (const group of groups) {
-          const done = (result: OperationResult) => {
-            const found = valuesOf(result)
-            group.forEach(({ index }, i) => {
-              values[index] = found[i] ?? null
-            })
-            if (--missing === 0) resolve(values)
-          }
-          const failed = (error: Error) => {
-            // Slots have moved meanwhile, and these keys do not share a chain any more.
-            if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
-            missing--
-            read(group)
-          }
-          const keysOfChain = group.map((item) => item.key)
-          this.#calls.read(keysOfChain, options, done, failed)
-        }
-      }
-      if (keys.length === 0) return resolve(values)
-      read(keys.map((key, index) => ({ key: toKey(key), index })))
-    })
+    return this.#calls.readMany(keys, options)
   }
 
   /**

@@ -39,7 +39,7 @@ export const importCommand = command({
   epilogue: [
     'One JSON object a line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
     'A hash: {"key": ..., "type": "hash", "fields": {"name": "value"}}; lines with "more": true add fields to it. `export` shows the other types.',
-    'Each line is a put of its own, acknowledged by its whole chain; of lines with the same key the last one wins.',
+    'Each line is acknowledged by its whole chain; of lines with the same key the last one wins.',
     'When it ends early, it says from which line on to go on. To import lines again does no harm: it stores the same values again',
     '(at least once), over whatever was written meanwhile.',
   ].join(' '),

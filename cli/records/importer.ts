@@ -1,11 +1,14 @@
 /** Puts many records at a time, and always knows up to which line all are stored. */
 import type { Client } from '../../client/index.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { quoted } from '../bytes.ts'
 import { addition } from './additions.ts'
 import type { ImportRecord, MembersRecord } from './record.ts'
 
 interface ImportLimits {
-  /** Number of puts that may wait for an answer. */
+  /** Number of records that may wait for an answer. */
   readonly outstandingMax: number
   /** Size of their keys and values, below the client's limit. */
   readonly outstandingBytesMax: number
@@ -14,16 +17,30 @@ interface ImportLimits {
 }
 
 /** The part of a client that an importer uses. */
-export type Store = Pick<Client, 'put' | 'hash' | 'expire' | 'script'>
+export type Store = Pick<Client, 'put' | 'transaction' | 'chainOf' | 'hash' | 'expire' | 'script'>
 
 export const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
+
+/** Most small values of one chain that share a transaction, which is cheaper than a put for each. */
+const GROUP_MAX = 256
+/** A record is small up to this size. Its key cannot be too long then. */
+const GROUPED_BYTES_MAX = KEY_BYTES_MAX
+
+interface Taken {
+  readonly line: number
+  readonly record: ImportRecord
+  /** The key as a string. */
+  readonly name: string
+  readonly bytes: number
+}
 
 export class Importer {
   readonly #client: Store
   readonly #limits: ImportLimits
-  /** Puts that wait for an answer, by line. */
-  readonly #outstanding = new Map<number, Promise<void>>()
-  readonly #byKey = new Map<string, Promise<void>>()
+  /** The lines of the records that wait for an answer, by key, the oldest first. */
+  readonly #keys = new ShortLivedMap<string, number>()
+  /** Records that have not been sent yet, by chain. A record that is sent alone has no chain here. */
+  readonly #growing = new Map<string | null, Taken[]>()
   #bytes = 0
   #next = 1
   /** Those who wait until there is room for their record. */
@@ -45,7 +62,7 @@ export class Importer {
 
   /** Every line before this one is stored or was left out. */
   get storedBelow(): number {
-    const [first = this.#next] = this.#outstanding.keys()
+    const [first = this.#next] = this.#keys.values()
     return Math.min(first, this.#failedLine ?? first)
   }
 
@@ -54,56 +71,94 @@ export class Importer {
     this.#next = line
   }
 
-  /** Begins a put as soon as there is room for it. */
+  /** Takes a record as soon as there is room for it. It is sent at the end of this turn at the latest. */
   async put(line: number, record: ImportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')
     // The last line of a key must win, also if the put of an earlier one is repeated.
-    await this.#byKey.get(name)
-    while (this.#isFull(bytes)) {
-      await new Promise<void>((resolve) => {
-        this.#waiting.push(resolve)
-      })
-    }
+    while (this.#keys.has(name) || this.#isFull(bytes)) await this.#nextAnswer()
     if (this.#error !== null) return
-    const done = this.#store(line, record).finally(() => {
-      this.#outstanding.delete(line)
-      if (this.#byKey.get(name) === done) this.#byKey.delete(name)
-      this.#bytes -= bytes
-      for (const goOn of this.#waiting.splice(0)) goOn()
-    })
-    this.#outstanding.set(line, done)
-    this.#byKey.set(name, done)
+    const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
+    const chain = isSmall ? this.#client.chainOf(record.key) : null
+    const group = this.#growing.get(chain) ?? this.#newGroup(chain)
+    group.push({ line, record, name, bytes })
+    this.#keys.set(name, line)
     this.#bytes += bytes
     this.#next = line + 1
+    if (chain === null || group.length >= GROUP_MAX) void this.#send(chain)
   }
 
-  /** Resolves when no put is outstanding. */
+  /** Resolves when no record is outstanding. */
   async settle(): Promise<void> {
-    await Promise.all(this.#outstanding.values())
+    while (this.#keys.size > 0) await this.#nextAnswer()
+  }
+
+  #nextAnswer(): Promise<void> {
+    return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
   #isFull(bytes: number): boolean {
     const { outstandingMax, outstandingBytesMax } = this.#limits
-    if (this.#outstanding.size === 0) return false
-    return this.#outstanding.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
+    if (this.#keys.size === 0) return false
+    return this.#keys.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
   }
 
-  async #store(line: number, record: ImportRecord): Promise<void> {
+  #newGroup(chain: string | null): Taken[] {
+    const group: Taken[] = []
+    this.#growing.set(chain, group)
+    if (chain !== null) setImmediate(() => void this.#send(chain))
+    return group
+  }
+
+  async #send(chain: string | null): Promise<void> {
+    const group = this.#growing.get(chain)
+    if (group === undefined) return
+    this.#growing.delete(chain)
+    if (group.length === 1 || (await this.#storeTogether(group)) === 'refused')
+      await Promise.all(group.map((taken) => this.#store(taken)))
+    for (const { name, bytes } of group) {
+      this.#keys.delete(name)
+      this.#bytes -= bytes
+    }
+    for (const goOn of this.#waiting.splice(0)) goOn()
+  }
+
+  /** @returns `refused` if nothing has happened: slots may have moved, or one of the records is to blame. */
+  async #storeTogether(group: readonly Taken[]): Promise<'over' | 'refused'> {
+    const write = group.flatMap(({ record }) => {
+      if (!('value' in record)) return []
+      const { key, value, expiresAt } = record
+      return expiresAt === null ? { key, value } : { key, value, expiresAt }
+    })
+    try {
+      await this.#client.transaction({ write })
+      this.stored += group.length
+    } catch (error) {
+      if (error instanceof StoreError && error.outcome === 'definite' && error.code !== 'TIMEOUT')
+        return 'refused'
+      for (const taken of group) this.#fail(taken, error)
+    }
+    return 'over'
+  }
+
+  async #store(taken: Taken): Promise<void> {
+    const { record } = taken
     const { key, expiresAt } = record
     try {
       if ('members' in record) await this.#storeMembers(record)
       else await this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt })
       this.stored++
     } catch (error) {
-      this.#failedLine = Math.min(line, this.#failedLine ?? line)
-      this.#error ??= new Error(
-        `${this.#limits.unit ?? 'line'} ${line}, key ${quoted(key)}: ${(error as Error).message}`,
-        {
-          cause: error,
-        },
-      )
+      this.#fail(taken, error)
     }
+  }
+
+  #fail({ line, record }: Taken, cause: unknown): void {
+    const { unit = 'line' } = this.#limits
+    this.#failedLine = Math.min(line, this.#failedLine ?? line)
+    this.#error ??= new Error(`${unit} ${line}, key ${quoted(record.key)}: ${(cause as Error).message}`, {
+      cause,
+    })
   }
 
   async #storeMembers({ key, type, members, more, expiresAt }: MembersRecord): Promise<void> {

@@ -1,63 +1,98 @@
 /**
- * Measures what a million keys cost a server: resident memory, and the time until everything serves again
- * after a restart.
+ * Measures what many keys cost: the rate of `catenary import`, the memory of a server, the time until the
+ * first read after a restart of everything, and what the restart of one member costs the readers of another.
  *
- *     node dist/test/bench/million-keys.js [keys]
+ *     node dist/test/bench/million-keys.js [keys] [ordered | scattered] [main.js of another build]
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect } from '../../client/index.ts'
-import { loadRecords } from '../../compare/load/load-records.ts'
+import { pipeline } from 'node:stream/promises'
+import { type Client, connect } from '../../client/index.ts'
 import { rateText } from '../../compare/number-text.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
 import { keyName } from '../../compare/workload/fnv-hash.ts'
-import { mix } from '../../compare/workloads.ts'
 import { type LocalCluster, startLocalCluster } from '../../runtime/processes/local-cluster.ts'
 
-const MIB = 1024 * 1024
-const VALUE_BYTES = 100
+const [count = '1000000', order = 'ordered', entry = builtFile('cli/main.js')] = process.argv.slice(2)
+const KEYS = Number(count)
+const VALUE = 'v'.repeat(100)
 const SAMPLE_MS = 500
 
-async function importKeys(cluster: LocalCluster, keys: number): Promise<void> {
-  const peaks = new Map<string, number>()
-  const sample = async () => {
-    for (const { name } of cluster.servers) {
-      const status = await cluster.serverStatus(name)
-      peaks.set(name, Math.max(peaks.get(name) ?? 0, Math.round((status?.residentBytes ?? 0) / MIB)))
-    }
+/** An export, a backup and etcd give keys in order. Redis gives them scattered. */
+const keyOf = order === 'ordered' ? (n: number) => `user${String(n).padStart(12, '0')}` : keyName
+
+function* lines(): Generator<string> {
+  for (let n = 0; n < KEYS; ) {
+    let text = ''
+    while (n < KEYS && text.length < 60_000) text += `{"key":"${keyOf(n++)}","value":"${VALUE}"}\n`
+    yield text
   }
-  const sampler = setInterval(() => void sample(), SAMPLE_MS)
-  const how = { transport: 'tcp', reads: 'spread', consistency: 'strong' } as const
+}
+
+async function importKeys(cluster: LocalCluster): Promise<void> {
+  const peaks = { VmRSS: 0, RssAnon: 0 }
+  const sampler = setInterval(() => {
+    for (const { pid } of cluster.servers)
+      for (const name of ['VmRSS', 'RssAnon'] as const) {
+        const kib = new RegExp(`${name}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]
+        peaks[name] = Math.max(peaks[name], Math.round(Number(kib) / 1024))
+      }
+  }, SAMPLE_MS)
   const began = performance.now()
-  const workload = mix(0, { recordCount: keys, valueBytes: VALUE_BYTES })
-  await loadRecords({ kind: 'catenary', servers: cluster.clientServers, ...how }, workload)
-  const seconds = secondsSince(began)
-  clearInterval(sampler)
-  await sample()
-  console.log(`imported ${keys} keys of ${VALUE_BYTES} bytes in ${seconds} s (${rateText(keys / seconds)})`)
-  console.log(`most resident memory of each server: ${[...peaks.values()].join(', ')} MiB (goal: < 1024 MiB)`)
+  const args = [entry, 'import', '-', '--servers', cluster.clientServers.join()]
+  const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] })
+  const [[status]] = await Promise.all([once(child, 'exit'), pipeline(lines(), child.stdin)]).finally(() =>
+    clearInterval(sampler),
+  )
+  if (status !== 0) throw new Error('the import has failed')
+  console.log(`import of ${KEYS} ${order} keys: ${rateText(KEYS / secondsSince(began))}`)
+  console.log(
+    `most resident memory of a server: ${peaks.VmRSS} MiB, without mapped files: ${peaks.RssAnon} MiB`,
+  )
 }
 
 async function restart(cluster: LocalCluster): Promise<void> {
   await cluster.stop()
   const began = performance.now()
   for (const process of cluster.processes) process.start()
-  const client = await connect({ servers: cluster.clientServers, connectTimeoutMs: 60_000 })
-  const found = await client.get(keyName(0), { timeoutMs: 60_000 })
+  const client = await connect({
+    servers: cluster.clientServers,
+    connectTimeoutMs: 60_000,
+    readPolicy: 'head',
+  })
+  const found = await client.get(keyOf(KEYS - 1), { timeoutMs: 60_000 })
   if (found === null) throw new Error('a key is missing after the restart')
-  console.log(`restart of everything, until the first strong read: ${secondsSince(began)} s (goal: < 10 s)`)
+  console.log(`restart of everything, until the first strong read: ${secondsSince(began)} s`)
   await cluster.untilWhole()
   console.log(`until the chain has all its members serving: ${secondsSince(began)} s`)
+  await readRate(client)
+  const calm = await readRate(client)
+  const tail = cluster.process((await cluster.chain())?.members.at(-1)?.server ?? '')
+  await tail.kill()
+  tail.start()
+  console.log(`reads at the head: ${calm}, and while the tail restarts: ${await readRate(client)}`)
   await client.close()
+}
+
+async function readRate(client: Client): Promise<string> {
+  const began = performance.now()
+  let reads = 0
+  const reader = async () => {
+    for (; secondsSince(began) < 3; reads++) await client.get(keyOf(Math.floor(Math.random() * KEYS)))
+  }
+  await Promise.all(Array.from({ length: 64 }, reader))
+  return rateText(reads / secondsSince(began))
 }
 
 const secondsSince = (began: number) => Math.round((performance.now() - began) / 100) / 10
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-million-keys-'))
-const cluster = await startLocalCluster({ directory, entry: builtFile('cli/main.js'), logLevel: 'warn' })
+const cluster = await startLocalCluster({ directory, entry, logLevel: 'warn' })
 try {
-  await importKeys(cluster, Number(process.argv[2] ?? 1_000_000))
+  await importKeys(cluster)
   await restart(cluster)
 } finally {
   await cluster.kill()

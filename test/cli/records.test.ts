@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { Importer } from '../../cli/records/importer.ts'
+import { Importer, type Store } from '../../cli/records/importer.ts'
 import { linesOf } from '../../cli/records/ndjson.ts'
 import { type ImportRecord, parseRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
+import { StoreError } from '../../protocol/errors.ts'
 
 async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
   for (const text of texts) yield Buffer.from(text)
@@ -91,6 +92,8 @@ describe('the importer', () => {
           const end = (error?: Error) => (error ? reject(error) : resolve({ applied: true, version: 1 }))
           this.waiting.push({ key: Buffer.from(key as Uint8Array).toString(), end })
         }),
+      chainOf: () => null,
+      transaction: () => expect.fail('no keys share a chain'),
       hash: () => expect.fail('there are no hashes'),
       expire: () => expect.fail('nothing expires'),
       script: () => expect.fail('there are no sorted sets'),
@@ -149,6 +152,35 @@ describe('the importer', () => {
     store.waiting[1]?.end()
     await importer.settle()
   })
+
+  test.each([
+    { error: null, singles: [], storedBelow: 5 },
+    { error: new StoreError('CROSS_CHAIN', 'moved'), singles: ['b1', 'b2'], storedBelow: 5 },
+    { error: new StoreError('CONNECTION_LOST', 'who knows'), singles: [], storedBelow: 2 },
+  ])(
+    'records of a chain share a transaction, and go alone only if it was refused: $error.code',
+    async (story) => {
+      const store = new HeldStore()
+      const groups: string[] = []
+      const client: Store = {
+        ...store.client,
+        chainOf: (key) => String(key).charAt(0),
+        async transaction({ write = [] }) {
+          groups.push(write.map(({ key }) => key).join())
+          if (groups.length === 2 && story.error !== null) throw story.error
+          return { applied: true, version: 1, reads: [] }
+        },
+      }
+      const importer = new Importer(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
+      for (const [i, key] of ['a1', 'b1', 'a2', 'b2'].entries()) await importer.put(i + 1, record(key))
+      await turn()
+      for (const { end } of store.waiting) end()
+      await importer.settle()
+      expect(groups).toEqual(['a1,a2', 'b1,b2'])
+      expect(store.keys).toEqual(story.singles)
+      expect(importer.storedBelow).toBe(story.storedBelow)
+    },
+  )
 
   test('a put that fails: the lines before it are what can be relied on', async () => {
     const store = new HeldStore()
