@@ -3,9 +3,12 @@ import { createRequire } from 'node:module'
 
 /** The commands of short-commands.ts. */
 const SHORT = ['get', 'put', 'delete', 'del', 'incr', 'cas', 'scan']
+/** The commands of process-commands.ts. */
+const PROCESSES = ['server', 'coordinator', 'manager']
 
 const first = process.argv[2] ?? ''
 if (SHORT.includes(first)) createRequire(import.meta.url)('./short-commands.cjs')
+else if (PROCESSES.includes(first)) await import(new URL('./process-commands.mjs', import.meta.url).href)
 else {
   const [{ runCommandLine }, { commandsFor }] = await Promise.all([
     import('./command-line.ts'),

@@ -1,4 +1,5 @@
-// Bundles cli/short-commands.ts with what it imports. The code for nats stays apart, and is loaded on demand.
+// Bundles cli/short-commands.ts and cli/process-commands.ts with what they import. Code that is imported on
+// demand, such as that for nats, gets files of its own.
 // Usage: node scripts/bundle-commands.mjs
 
 import { readdirSync, readFileSync } from 'node:fs'
@@ -11,36 +12,40 @@ const REPLACED = {
   'string-width': 'export default (text) => text.length',
 }
 
-await build({
-  cwd: join(import.meta.dirname, '..'),
-  input: 'cli/short-commands.ts',
-  platform: 'node',
-  external: ['nats', 'cli-table3'],
-  treeshake: { moduleSideEffects: 'no-external' },
-  transform: { define: { 'import.meta.resolve': 'require.resolve' } },
-  plugins: [
-    {
-      name: 'replace',
-      resolveId: (id) => (Object.hasOwn(REPLACED, id) ? id : null),
-      load: (id) => REPLACED[id],
-      generateBundle() {
-        this.emitFile({
-          type: 'asset',
-          fileName: 'short-commands.licenses.txt',
-          source: licensesOf([...this.getModuleIds()]),
-        })
+/** One file of CommonJS loads fastest. Between several files, calls are faster in ES modules. */
+const ENDINGS = { 'short-commands': 'cjs', 'process-commands': 'mjs' }
+
+for (const [name, ending] of Object.entries(ENDINGS))
+  await build({
+    cwd: join(import.meta.dirname, '..'),
+    input: `cli/${name}.ts`,
+    platform: 'node',
+    external: ['nats', 'cli-table3', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
+    treeshake: { moduleSideEffects: 'no-external' },
+    transform: { define: ending === 'cjs' ? { 'import.meta.resolve': 'require.resolve' } : {} },
+    plugins: [
+      {
+        name: 'replace',
+        resolveId: (id) => (Object.hasOwn(REPLACED, id) ? id : null),
+        load: (id) => REPLACED[id],
+        generateBundle() {
+          this.emitFile({
+            type: 'asset',
+            fileName: `${name}.licenses.txt`,
+            source: licensesOf([...this.getModuleIds()]),
+          })
+        },
       },
+    ],
+    output: {
+      dir: 'dist/cli',
+      entryFileNames: `[name].${ending}`,
+      format: ending === 'cjs' ? 'cjs' : 'esm',
+      strict: true,
+      chunkFileNames: `${name}-[name].${ending}`,
+      comments: false,
     },
-  ],
-  output: {
-    dir: 'dist/cli',
-    entryFileNames: '[name].cjs',
-    format: 'cjs',
-    strict: true,
-    chunkFileNames: 'short-commands-[name].cjs',
-    comments: false,
-  },
-})
+  })
 
 function licensesOf(modules) {
   const packages = new Set(
