@@ -1,4 +1,3 @@
-import keyHashSlot from 'cluster-key-slot'
 import type { Key } from './ids.ts'
 
 /**
@@ -10,7 +9,12 @@ export const SLOT_COUNT = 16_384
 /** Inclusive range of slots. */
 export type SlotRange = readonly [first: number, last: number]
 
-const ASCII = /^[\0-\x7f]*$/
+/** The CRC16 (XMODEM) of each byte. */
+const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte << 8
+  for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) === 0 ? crc << 1 : (crc << 1) ^ 0x1021
+  return crc
+})
 
 /**
  * Returns the slot of a key. Keys that share a non-empty `{tag}` share a slot, and so a chain.
@@ -20,22 +24,13 @@ const ASCII = /^[\0-\x7f]*$/
  */
 export function slotOf(key: Key): number {
   const open = key.indexOf('{')
-  // After an empty tag, the library looks for another one, but Redis does not: `a{}{b}` has no tag.
-  if (open >= 0 && key[open + 1] === '}') return crc16(key) % SLOT_COUNT
-  // The library reads text as UTF-8. A key has one byte for each character, which differs above 0x7f.
-  if (ASCII.test(key)) return keyHashSlot(key)
-  return keyHashSlot(Uint8Array.from(key, (c) => c.charCodeAt(0)) as Parameters<typeof keyHashSlot>[0])
-}
-
-/** Computes CRC16 XMODEM bit by bit, for the rare keys that the library does not read as Redis does. */
-function crc16(key: Key): number {
+  const close = open < 0 ? -1 : key.indexOf('}', open)
+  const hasTag = close > open + 1
+  const end = hasTag ? close : key.length
   let crc = 0
-  for (let i = 0; i < key.length; i++) {
-    crc ^= key.charCodeAt(i) << 8
-    for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) === 0 ? crc << 1 : (crc << 1) ^ 0x1021
-    crc &= 0xffff
-  }
-  return crc
+  for (let i = hasTag ? open + 1 : 0; i < end; i++)
+    crc = ((crc << 8) & 0xffff) ^ (CRC16[((crc >> 8) ^ key.charCodeAt(i)) & 0xff] as number)
+  return crc % SLOT_COUNT
 }
 
 /** Cuts all slots into `count` ranges of nearly equal size. */

@@ -65,7 +65,7 @@ const PORTABLE = [
 ]
 
 /** Packages that compute and do nothing else, and the folder that may use them. */
-const PURE_PACKAGES = { msgpackr: 'protocol', 'cluster-key-slot': 'protocol' }
+const PURE_PACKAGES = { msgpackr: 'protocol' }
 
 /** Folders where `process` may be a simulated one. */
 const SIMULATED = ['replication', 'sim', 'compare', 'learn']

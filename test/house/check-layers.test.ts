@@ -159,7 +159,7 @@ describe('pure cores', () => {
 
   test('Node’s modules and packages are refused, except the pure ones in protocol', async () => {
     const text =
-      "import 'msgpackr'\nimport slot from 'cluster-key-slot'\nimport 'node:fs'\nimport 'fs'\nimport 'pino'"
+      "import 'msgpackr'\nimport { pack } from 'msgpackr'\nimport 'node:fs'\nimport 'fs'\nimport 'pino'"
     expect((await offencesOf({ 'protocol/a.ts': text })).map((line) => line.split(' inside ')[0])).toEqual([
       "protocol/a.ts:3: imports 'node:fs'",
       "protocol/a.ts:4: imports 'fs'",

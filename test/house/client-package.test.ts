@@ -24,7 +24,7 @@ test('the client is a small package of its own that works without the rest', () 
     execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
   const [packed] = JSON.parse(run('npm', 'pack', '--json', '--pack-destination', directory))
   expect(packed.unpackedSize).toBeLessThan(1_000_000)
-  const { dependencies, version } = manifest('client/package.json')
+  const { dependencies = {}, version } = manifest('client/package.json')
   expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
   expect(version).toBe(manifest('package.json').version)
 

@@ -1,0 +1,22 @@
+import keyHashSlot from 'cluster-key-slot'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { asKey } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
+
+test('a key has the slot that clients of Redis Cluster compute', () => {
+  const byte = fc.oneof(fc.nat(255), fc.constantFrom(0x7b, 0x7d))
+  fc.assert(
+    fc.property(fc.array(byte, { maxLength: 12 }), (bytes) => {
+      const key = String.fromCharCode(...bytes)
+      // After an empty tag, the library looks for another one, but Redis does not.
+      fc.pre(!key.includes('{}'))
+      expect(slotOf(asKey(key))).toBe(keyHashSlot(Buffer.from(bytes)))
+    }),
+    { numRuns: 2000, seed: 1 },
+  )
+})
+
+test('an empty tag is no tag, and no later one counts', () => {
+  expect(slotOf(asKey('foo{}{bar}'))).toBe(8363)
+})
