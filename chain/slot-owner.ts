@@ -21,7 +21,7 @@ export function givenUp({ config, chain }: Replica, record: { readonly value: Ui
   return given.move > lastMoveOf(config) ? given : null
 }
 
-const cleanGiven = (replica: Replica): GivenUp | null =>
+export const cleanGiven = (replica: Replica): GivenUp | null =>
   replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(GIVEN_KEY)) : null
 
 /** Returns the record by which this chain gives up slots, also if its entry has not committed. */

@@ -5,7 +5,6 @@
  */
 import { hasMoves, lastMoveOf } from '../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
-import type { ReplicaReport } from '../protocol/cluster.ts'
 import { isReserved } from '../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { rangesHave, rangesHaveAll } from '../protocol/slots.ts'
@@ -160,31 +159,6 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Tells the manager once everything that was copied is on this server's disk, whatever the durability of the
- * cluster is: the source deletes its copy afterwards.
- */
-export function keepSlots(replica: Replica, out: Outbox): void {
-  const { config, slots, store, log } = replica
-  if (config?.moving?.to !== replica.chain || !replica.serving) {
-    slots.kept = null
-    return
-  }
-  if (log.isDirty(STATE_KEY)) return
-  const { copy } = slotStateOf(store.get(STATE_KEY))
-  if (copy?.move !== config.moving.number || copy.wholeIn === null) {
-    slots.kept = null
-    return
-  }
-  if (slots.kept?.move === copy.move && slots.kept.epoch === copy.wholeIn) return
-  // It has committed, so it is durable here.
-  const isOnDisk = out.isSynced?.() === true
-  slots.kept = { move: copy.move, epoch: copy.wholeIn, version: copy.version, isOnDisk }
-  if (isOnDisk) return
-  replica.flushesPending++
-  out.flushStore()
-}
-
-/**
  * Returns what is here of slots that belong to other chains: the number of keys that were copied for a move,
  * and whether there is anything at all, also what an earlier move has left.
  */
@@ -194,7 +168,3 @@ export function foreignKeys({ config, store }: Replica): { readonly copied: numb
   const isTaken = copy !== null && rangesHaveAll(config.slots, copy.slots)
   return { copied: isTaken ? 0 : (copy?.keys ?? 0), any: copy !== null || swept !== lastMoveOf(config) }
 }
-
-/** The move that this replica tells the manager about. */
-export const tookOf = ({ slots: { kept } }: Replica): ReplicaReport['took'] =>
-  kept?.isOnDisk === true ? { move: kept.move, epoch: kept.epoch, version: kept.version } : undefined

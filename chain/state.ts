@@ -15,7 +15,6 @@ import {
   asMillis,
   asSeq,
   type ChainId,
-  type Epoch,
   type Incarnation,
   type Key,
   type Millis,
@@ -180,8 +179,8 @@ interface SlotWork {
   question: { readonly id: number; readonly askedAt: Millis; readonly isOpen: boolean } | null
   /** The search for keys of other chains after this move: the last key that was looked at. */
   sweep: { readonly ended: number; readonly upTo: Key | null; readonly isOver: boolean } | null
-  /** The whole copy that this replica holds, and whether its disk has it. */
-  kept: { readonly move: number; readonly epoch: Epoch; readonly version: Seq; isOnDisk: boolean } | null
+  /** The move of which this replica holds its whole part, and whether its disk has that. */
+  kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
 }
 
 interface ReplicaCounters {

@@ -23,8 +23,9 @@ import {
   onVersionReply,
   passBarriers,
 } from './read-path.ts'
+import { keepSlots, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
-import { askForSlots, keepSlots, onSlotsPage, tookOf } from './slot-target.ts'
+import { askForSlots, onSlotsPage } from './slot-target.ts'
 import { onSnapshotPage, onStoreFlushed } from './snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './snapshot-outgoing.ts'
 import { isJoiner, type Replica, selfMember } from './state.ts'

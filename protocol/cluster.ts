@@ -154,7 +154,8 @@ export interface ReplicaReport {
   readonly suspects: ServerId | null
   /**
    * The move whose slots are whole on this server's disk, and the source's epoch and version at which they
-   * were given up. Absent: none is under way, or they are not.
+   * were given up. A member of the source says so, without a version, when its disk has the entry that gives
+   * them up. Absent: no move is that far.
    */
   readonly took?: { readonly move: number; readonly epoch: Epoch; readonly version?: number }
 }

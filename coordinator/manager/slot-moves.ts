@@ -164,15 +164,17 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
 }
 
 /**
- * Whether every member of the new chain has all of the slots on its disk, as they were when the old chain
- * gave them up. It counts only if the old chain has the same configuration as then: in between, its members
- * may have forgotten in a power cut that they had given up anything, and have gone on.
+ * Whether every member of both chains has the slots on its disk, as they were when the old chain gave them
+ * up. It counts only if the old chain has the same configuration as then: in between, its members may have
+ * forgotten in a power cut that they had given up anything, and have gone on.
  */
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
-  to.members.every((member) => {
-    const took = validReport(view.chains.get(to.chain)?.reports ?? [], to, member)?.took
-    return took?.move === move.number && took.epoch === from.epoch
-  })
+  [from, to].every((config) =>
+    config.members.every((member) => {
+      const took = validReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
+      return took?.move === move.number && took.epoch === from.epoch
+    }),
+  )
 
 /** Notes how far a watch has to read the old chain, in case that the chain is removed later. */
 function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {

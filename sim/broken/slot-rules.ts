@@ -119,10 +119,19 @@ export const SLOT_RULES = {
   'deleted-before-durable': {
     rule: 'the old chain keeps its copy until the new one has the slots on every disk',
     source: {
-      file: 'chain/slot-target.ts',
+      file: 'chain/slot-report.ts',
       find: 'out.isSynced?.() === true',
       replace: 'true',
       noticed: { exploring: POWER_CUT },
+    },
+  },
+  'results-not-durable': {
+    rule: 'a move ends only once the old chain has the results of its writes on every disk',
+    source: {
+      file: 'coordinator/manager/slot-moves.ts',
+      find: '[from, to].every(',
+      replace: '[to].every(',
+      noticed: { exploring: `${ALONE} --power-cuts 1 --retries 0` },
     },
   },
   'page-of-another-life': {
