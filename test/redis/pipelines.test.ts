@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../protocol/commands.ts'
+import { Door } from '../../runtime/doors/redis/door.ts'
 import { LocalStore } from '../../runtime/doors/redis/local-store.ts'
+import { ReplyError } from '../../runtime/doors/redis/reply-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -152,6 +154,20 @@ describe('pipelines', () => {
     expect(await together([set('1'), GET, set('2'), GET])).toEqual({
       onWay: 4,
       replies: ['+OK', '1', '+OK', '2'],
+    })
+  })
+
+  test('MOVED comes in its place, and does not keep the writes behind it waiting', async () => {
+    const { routeFor } = Door.prototype
+    const door = vi.spyOn(Door.prototype, 'routeFor')
+    door.mockImplementation(function (this: Door, connection, command, keys) {
+      if (keys[0] === 'gone') throw new ReplyError('MOVED 1 h:1')
+      return routeFor.call(this, connection, command, keys)
+    })
+    const requests = [set('1'), ['SET', 'gone', '1'], ['GET', 'gone'], set('2'), GET]
+    expect(await together(requests).finally(() => door.mockRestore())).toEqual({
+      onWay: 3,
+      replies: ['+OK', '-MOVED 1 h:1', '-MOVED 1 h:1', '+OK', '2'],
     })
   })
 

@@ -336,7 +336,7 @@ export class Connection implements Session {
       return done
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
-      if (!this.#isIdle) return false
+      if (!this.#isIdle) return this.#redirectBehindWrites(error)
       if (isBrowsers(args)) {
         this.door.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
         this.kill()
@@ -347,6 +347,12 @@ export class Connection implements Session {
       this.door.refuse(reply, error.message)
       return true
     }
+  }
+
+  #redirectBehindWrites({ message }: ReplyError): boolean {
+    if (!message.startsWith('MOVED ') || !this.#writes.refuseNext(message)) return false
+    this.door.statistics.commands++
+    return true
   }
 
   /** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
@@ -417,7 +423,11 @@ export class Connection implements Session {
     if (command.show === undefined || command.isProgram === true || this.tracking !== null) return false
     if (this.#writes.readsInRow >= LIMITS.readsBehindWriteMax) return false
     const { store, statistics, topology } = this.door
-    const bytes = store.sizeAtHead(topology.routeOf(keys, false).chain, keys[0] as Key)
+    const { chain, isHead } = this.door.routeFor(this, command, keys)
+    // This client writes here, so it takes this server for the master: its map is old.
+    if (!isHead && !this.readOnly && !this.door.proxies)
+      throw new ReplyError(topology.redirection(keys[0] as Key))
+    const bytes = store.sizeAtHead(chain, keys[0] as Key)
     if (bytes === null || bytes > LIMITS.bytesBehindWriteMax || !this.#write(command, args, keys))
       return false
     if (bytes < 0) statistics.misses++

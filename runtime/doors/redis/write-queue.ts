@@ -19,7 +19,11 @@ interface Slot {
   readonly key: Key
   readonly chain: ChainId
   result: WriteResult | Failure | null
+  /** Errors that answer the requests right behind this write. */
+  refusals: string[] | null
 }
+
+const REFUSALS_IN_ROW_MAX = 16
 
 /** A write that the chain's own command could not do. It has to run as a program. */
 export interface FallenBack {
@@ -101,7 +105,7 @@ export class WriteQueue {
     { chain, key }: { chain: ChainId; key: Key },
   ): void {
     const kept = operation.succeeded === undefined ? null : args.keep()
-    const slot: Slot = { command, operation, args: kept, key, chain, result: null }
+    const slot: Slot = { command, operation, args: kept, key, chain, result: null, refusals: null }
     this.#slots.push(slot)
     const isRead = !isWrite(command)
     this.readsInRow = isRead ? this.readsInRow + 1 : 0
@@ -115,6 +119,22 @@ export class WriteQueue {
         this.#onWritten(operation.command, result.version)
       this.#answered()
     })
+  }
+
+  /**
+   * Puts an error behind the replies of these writes, so that the next requests need not wait for them. After
+   * a move of slots, each `MOVED` in a pipeline would otherwise cost the time of one commit.
+   *
+   * @returns false if the request has to wait.
+   */
+  refuseNext(text: string): boolean {
+    const last = this.#slots.at(-1)
+    // The reply to a write that falls back is not written here.
+    if (last === undefined || last.args !== null) return false
+    last.refusals ??= []
+    if (last.refusals.length >= REFUSALS_IN_ROW_MAX) return false
+    last.refusals.push(text)
+    return true
   }
 
   /** Whether `advance` has more replies to write. */
@@ -133,6 +153,7 @@ export class WriteQueue {
       if (slot.result === null || fallen !== null || reply.length > LIMITS.outputPauseBytes) break
       ended++
       fallen = this.#show(slot, slot.result, reply)
+      if (slot.refusals !== null) for (const text of slot.refusals) this.#door.refuse(reply, text)
     }
     if (ended > 0) this.#slots.splice(0, ended)
     return fallen
