@@ -125,6 +125,8 @@ export interface ServerRegistration {
    * an older configuration has lost changes. Absent: `holds` is all that is known.
    */
   readonly seen?: Readonly<Record<ChainId, Epoch>>
+  /** Approximate size of each chain in this server's stores. Absent: an older version has registered. */
+  readonly bytes?: Readonly<Record<ChainId, number>>
   /** What an acknowledged write rests on there at the moment. Absent: an older version has registered. */
   readonly durability?: Durability
   /** Length of its coordinator session. Absent: an older version has registered. */

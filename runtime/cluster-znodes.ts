@@ -126,7 +126,8 @@ export function registrationFromJson(json: string): ServerRegistration | null {
     zone: typeof zone === 'string' ? zone : '',
     dataId: typeof dataId === 'string' ? dataId : '',
     holds: holdsFromData(data['holds']),
-    seen: seenFromData(data['seen']),
+    seen: countsFromData(data['seen']),
+    ...(isRecord(data['bytes']) && { bytes: countsFromData(data['bytes']) }),
     ...durabilityFromData(data['durability']),
     ...(isCount(sessionTimeoutMs) && { sessionTimeoutMs }),
     draining: data['draining'] === true,
@@ -150,9 +151,9 @@ function holdsFromData(data: unknown): ServerRegistration['holds'] {
   return holds as ServerRegistration['holds']
 }
 
-function seenFromData(data: unknown): NonNullable<ServerRegistration['seen']> {
-  const epochs = Object.entries(isRecord(data) ? data : {}).filter(([, epoch]) => isCount(epoch))
-  return Object.fromEntries(epochs) as NonNullable<ServerRegistration['seen']>
+function countsFromData<Count extends number>(data: unknown): Record<ChainId, Count> {
+  const counts = Object.entries(isRecord(data) ? data : {}).filter(([, count]) => isCount(count))
+  return Object.fromEntries(counts) as Record<ChainId, Count>
 }
 
 /** `/catenary/cluster`; null where it holds no options. */

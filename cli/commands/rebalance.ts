@@ -24,7 +24,7 @@ const options = {
   },
   auto: {
     choices: ['on', 'off'] as const,
-    describe: 'Let the manager move members by itself whenever that evens out members or zones',
+    describe: 'Let the manager move members by itself whenever that evens out zones, members or bytes',
   },
   wait: flag('Wait until everything is moved'),
   ...ensembleOptions,
@@ -35,7 +35,7 @@ type Arguments = InferredOptionTypes<typeof options>
 export const rebalanceCommand = command({
   command: 'rebalance',
   describe:
-    'Even out members, heads and tails over servers and zones, or slots over chains, while they serve',
+    'Even out members, bytes, heads and tails over servers and zones, or slots over chains, while they serve',
   options,
   examples: {
     '$0 rebalance --plan': 'shows what would be moved, and why',

@@ -2,9 +2,9 @@
  * Evens out the work of servers: which member should move next?
  *
  * A move is worth its cost only if the members then suit their chain better (`strainOf`). What one chain
- * gains there, the whole cluster gains: the sum over all servers of the squares of their members, heads and
- * tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never go
- * back.
+ * gains there, the whole cluster gains: the sum over all servers of the squares of their members, bytes,
+ * heads and tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never
+ * go back while the chains keep their sizes.
  */
 import { type ChainConfig, headOf, type Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
@@ -53,9 +53,9 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
   for (const { config } of view.chains.values()) {
     if (config === null || !isWanted(view.options, config.chain)) continue
     load.remove(config)
-    const present = strainOf(view, load, serversOf(config))
+    const present = strainOf(view, load, config.chain, serversOf(config))
     const better = (servers: readonly ServerId[]) =>
-      strainOf(view, load, servers).map((strain, i) => strain - (present[i] ?? 0))
+      strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = [
       ...replacements(view, state, load, config, better),
       ...(view.orders.balance ? turns(config, better) : []),
@@ -71,8 +71,8 @@ type Better = (servers: readonly ServerId[]) => number[]
 
 /**
  * A spare server takes the place of a member. That copies the data of a chain, so it must use more zones,
- * or spread members more evenly. Of all spares in a zone, the one with the least work is the best for every
- * place.
+ * or spread members or bytes more evenly. Of all spares in a zone, the one with the least work is the best
+ * for every place.
  */
 function replacements(
   view: ManagerView,
@@ -81,7 +81,7 @@ function replacements(
   config: ChainConfig,
   better: Better,
 ): Candidate[] {
-  const rankOf = (server: ServerId) => [load.members(server), load.tails(server), server]
+  const rankOf = (server: ServerId) => [load.members(server), load.stored(server), load.tails(server), server]
   const spares = sparesFor({ view, state, load, config, staying: config.members })
     .sort((a, b) => compareKeys(rankOf(a.server), rankOf(b.server)))
     .filter(({ zone }, i, all) => all.findIndex((other) => other.zone === zone) === i)
@@ -90,8 +90,7 @@ function replacements(
   for (const { server: joins } of spares) {
     for (const leaves of servers) {
       const gain = better([...servers.filter((server) => server !== leaves), joins])
-      const [zones = 0, members = 0] = gain
-      if (zones < 0 || (zones === 0 && members < 0))
+      if (compareKeys(gain.slice(0, 3), [0, 0, 0]) < 0)
         candidates.push({ config, joins, leaves, rank: [...gain, servers.length] })
     }
   }
@@ -126,6 +125,7 @@ const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ serve
 const GAINS = [
   'then its members use more zones',
   'then members are spread more evenly over the servers',
+  'then bytes are spread more evenly over the servers',
   'then heads are spread more evenly over the servers',
   'then tails are spread more evenly over the servers',
 ]

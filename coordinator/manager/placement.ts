@@ -13,9 +13,12 @@ export class Load {
   readonly #tails = new Map<ServerId, number>()
   readonly #members = new Map<ServerId, number>()
   readonly #joins = new Map<ServerId, number>()
+  readonly #stored = new Map<ServerId, number>()
+  #weights: ReadonlyMap<ChainId, number> = new Map()
 
   static of(view: ManagerView): Load {
     const load = new Load()
+    load.#weights = weightsOf(view)
     for (const { config } of view.chains.values()) if (config) load.add(config)
     return load
   }
@@ -23,9 +26,10 @@ export class Load {
   add = (config: ChainConfig): void => this.#count(config, 1)
   remove = (config: ChainConfig): void => this.#count(config, -1)
 
-  #count({ members, joining }: ChainConfig, by: 1 | -1): void {
+  #count({ chain, members, joining }: ChainConfig, by: 1 | -1): void {
     for (const [i, { server }] of members.entries()) {
       change(this.#members, server, by)
+      change(this.#stored, server, by * this.weight(chain))
       if (i === 0) change(this.#heads, server, by)
       if (i === members.length - 1) change(this.#tails, server, by)
     }
@@ -36,14 +40,34 @@ export class Load {
     change(this.#joins, server, 1)
   }
 
+  weight = (chain: ChainId) => this.#weights.get(chain) ?? 0
+  /** The sum of the weights of a server's chains. */
+  stored = (server: ServerId) => this.#stored.get(server) ?? 0
   heads = (server: ServerId) => this.#heads.get(server) ?? 0
   tails = (server: ServerId) => this.#tails.get(server) ?? 0
   joins = (server: ServerId) => this.#joins.get(server) ?? 0
   members = (server: ServerId) => (this.#members.get(server) ?? 0) + this.joins(server)
 }
 
-const change = (counts: Map<ServerId, number>, server: ServerId, by: 1 | -1) =>
+const change = (counts: Map<ServerId, number>, server: ServerId, by: number) =>
   counts.set(server, (counts.get(server) ?? 0) + by)
+
+/** Chains that are smaller than this on average are not worth a move. */
+const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
+
+/**
+ * Returns the size of each chain, in halves of the mean. The steps are so coarse that chains of about one
+ * size weigh the same, and everyday writes do not move members back and forth.
+ */
+function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
+  const sizes = [...chains].flatMap(([chain, { config }]) => {
+    const told = config?.members.flatMap(({ server }) => servers.get(server)?.bytes?.[chain] ?? []) ?? []
+    return told.length === 0 ? [] : [{ chain, bytes: Math.max(...told) }]
+  })
+  const mean = sizes.reduce((sum, { bytes }) => sum + bytes, 0) / sizes.length
+  if (mean < WEIGHED_BYTES_MIN) return new Map()
+  return new Map(sizes.map(({ chain, bytes }) => [chain, Math.round((2 * bytes) / mean)]))
+}
 
 /** The ids that a cluster of `count` chains has. */
 export const chainIds = (count: number): ChainId[] =>
@@ -129,16 +153,22 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
 
 /**
  * Says how badly these members suit a chain, beside the load that all other chains put on the servers. Less
- * is better, and the first number counts most: members that share a zone, then how many members, heads and
- * tails their servers have.
+ * is better, and the first number counts most: members that share a zone, then how many members, bytes,
+ * heads and tails their servers have.
  */
-export function strainOf({ servers }: ManagerView, others: Load, members: readonly ServerId[]): number[] {
+export function strainOf(
+  { servers }: ManagerView,
+  others: Load,
+  chain: ChainId,
+  members: readonly ServerId[],
+): number[] {
   const zones = new Set(members.map((server) => servers.get(server)?.zone))
   const [head] = members
   const tail = members.at(-1)
   return [
     members.length - zones.size,
     members.reduce((sum, server) => sum + others.members(server), 0),
+    others.weight(chain) * members.reduce((sum, server) => sum + others.stored(server), 0),
     head === undefined ? 0 : others.heads(head),
     tail === undefined ? 0 : others.tails(tail),
   ]
@@ -155,7 +185,7 @@ export function leastNeeded(
   load.remove(config)
   const ranked = members.map((member, i) => {
     const others = members.filter((other) => other !== member).map(({ server }) => server)
-    return { member, rank: [...strainOf(view, load, others), -i] }
+    return { member, rank: [...strainOf(view, load, config.chain, others), -i] }
   })
   load.add(config)
   return ranked.reduce((best, one) => (compareKeys(one.rank, best.rank) < 0 ? one : best)).member
@@ -229,6 +259,7 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
     zones.filter((zone) => zone === candidate.zone).length,
     candidate.holds[config.chain] ? 0 : 1,
     load.members(candidate.server),
+    load.stored(candidate.server),
     load.tails(candidate.server),
     candidate.server,
   ]

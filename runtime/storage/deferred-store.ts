@@ -117,6 +117,10 @@ export class DeferredStore implements DurableStore {
     return this.#store.overlayBytes
   }
 
+  get storedBytes(): number {
+    return this.#store.storedBytes ?? 0
+  }
+
   /** @returns null if the store beneath has no snapshots. */
   openSnapshot(): StoreSnapshot | null {
     return this.#settled().snapshot?.() ?? null

@@ -9,6 +9,8 @@ export interface DurableStore extends CleanStore {
   close(): Promise<void>
   /** Memory that changes hold on their way to the disk. */
   readonly overlayBytes: number
+  /** Room that keys and values take on the disk. Absent: the store does not know. */
+  readonly storedBytes?: number
   /** Keeps the present state so that it can be read later. Absent: the store cannot do that. */
   snapshot?(): StoreSnapshot
 }

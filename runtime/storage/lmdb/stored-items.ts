@@ -53,6 +53,12 @@ export class StoredItems {
     return bytes === undefined ? null : readItem(key, bytes)
   }
 
+  /** Size of the pages in use. The file itself never shrinks. */
+  get bytes(): number {
+    const stats = this.#db.getStats() as Record<'pageSize' | 'treeLeafPageCount' | 'overflowPages', number>
+    return stats.pageSize * (stats.treeLeafPageCount + stats.overflowPages)
+  }
+
   /** Reads only version and expiry. */
   stamp(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
     const bytes = this.#db.getBinaryFast(physicalKey(key))

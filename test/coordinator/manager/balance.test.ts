@@ -89,6 +89,7 @@ test('moves end, never go back, never break zones, and never leave a chain with 
     try {
       const world = crookedWorld(seed)
       const { wanted } = world
+      if (seed % 2 === 0) for (const chain of world.chains.keys()) world.bytes[chain] = world.draw(10) * 1e9
       world.autoBalance = true
       const byItself = balance(world, wanted)
       world.autoBalance = false
@@ -124,4 +125,17 @@ test('new servers get their share, and after a rolling upgrade heads are spread 
   world.balance = true
   balance(world, 2)
   expect(gap(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
+})
+
+test.each([
+  ['two large chains on one server part', { c0: 9e9, c1: 1e9, c2: 9e9 }, 1],
+  ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, 0],
+  ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, 0],
+])('where members are even, bytes count: %s', (_, bytes, moves) => {
+  const world = new World({ seed: 7, serverCount: 2, chainCount: 3, replicationFactor: 1 })
+  for (const server of world.servers) world.register(server)
+  rounds(world, 60)
+  world.bytes = bytes
+  world.autoBalance = true
+  expect(balance(world, 1)).toEqual(['n1 n2 n1', 'n2 n2 n1'].slice(0, 1 + moves))
 })

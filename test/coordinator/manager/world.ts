@@ -91,6 +91,8 @@ export class World {
   /** Whether there is an order to balance, and whether the manager balances by itself. */
   balance = false
   autoBalance = false
+  /** The size of each chain, as all servers tell it. */
+  bytes: Record<string, number> = {}
   readonly managers: Manager[]
   readonly counts: Record<string, number> = {}
   nowMs = 0
@@ -351,6 +353,7 @@ export class World {
         dataId: server.id,
         holds: Object.fromEntries([...server.disk].map(([id, held]) => [id, { ...held, commit: held.last }])),
         draining: server.draining,
+        bytes: this.bytes,
       })
     }
     return registered
