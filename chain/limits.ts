@@ -98,7 +98,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   linkBytesMax: 16 * 1024 * 1024,
   snapshotPageBytes: 256 * 1024,
   snapshotPagesInFlight: 4,
-  copyShare: 0.25,
+  copyShare: 0.1,
   sessionsMax: 100_000,
   sessionResultsMax: 20_000,
   sessionResultBytesMax: 32 * 1024 * 1024,

@@ -280,7 +280,7 @@ export function forgetQuestion(replica: Replica): void {
   replica.barriers.clear()
 }
 
-function takeBackQuestion(replica: Replica): void {
+export function takeBackQuestion(replica: Replica): void {
   if (replica.question !== null) replica.waitingReads.unshift(...replica.question.reads)
   replica.question = null
 }

@@ -18,7 +18,7 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
 /** Entries and keys that one question looks at. Most of them may be of other slots. */
 const ENTRIES_LOOKED_AT = 2048
-const KEYS_LOOKED_AT = 1024
+const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
 

@@ -130,7 +130,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   const state = newestState(replica)
   const ended = lastMoveOf(config)
   if (state.swept === ended) return
-  const sweep = slots.sweep?.ended === ended ? slots.sweep : { ended, upTo: null, isOver: false }
+  const sweep = slots.sweep?.ended === ended ? slots.sweep : { ended, upTo: null, isOver: false, last: null }
   const { copy } = state
   const isTaken = copy?.move === ended && rangesHaveAll(config.slots, copy.slots)
   if (isTaken || sweep.isOver) {
@@ -140,7 +140,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   const found = replica.store.scan({
     prefix: asKey(''),
     after: sweep.upTo,
-    limit: log.dirtyCount > 0 ? SWEPT_WHILE_BUSY : SWEPT_PER_TICK,
+    limit: log.last === sweep.last ? SWEPT_PER_TICK : SWEPT_WHILE_BUSY,
     bytesMax: replica.limits.pageBytesMax,
   })
   // The map alone decides. What this chain has given up is still the only copy until the map says more.
@@ -150,12 +150,12 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   }
   const own = log.last + 1 + newestShift(replica)
   const gone = found.filter(({ key }) => isForeign(key))
-  slots.sweep = { ended, upTo: found.at(-1)?.key ?? null, isOver: found.length === 0 }
   const deletes = gone.map(({ key, version }) => ({
     ...{ key, value: null, expiresAtWallMs: asMillis(0) },
     version: asSeq(Math.max(version, own)),
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
+  slots.sweep = { ended, upTo: found.at(-1)?.key ?? null, isOver: found.length === 0, last: log.last }
 }
 
 /**

@@ -49,7 +49,7 @@ export function pumpSnapshot(replica: Replica, out: Outbox): void {
   if (downstream === null || snapshot === null || config === null) return
   while (!snapshot.sentLast && mayCopy(replica, snapshot) && out.maySend?.(downstream.server) !== false) {
     const before = snapshot.sent
-    const { items, sessions, sent, isLast } = nextPage(replica.store, before, limits.snapshotPageBytes)
+    const { items, sessions, sent, isLast } = nextPage(replica.store, snapshot, limits.snapshotPageBytes)
     const message = {
       type: 'snapshot-page',
       epoch: config.epoch,
@@ -116,12 +116,12 @@ interface Page {
   readonly isLast: boolean
 }
 
-function nextPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Page {
+function nextPage(store: CleanStore, { sent: from, isBusy }: OutgoingSnapshot, bytesMax: number): Page {
   if (from.keysDone) return sessionsPage(store, from, bytesMax)
   const { items, more } = scanBounded(store, {
     prefix: asKey(''),
     after: from.key,
-    limit: ITEMS_PER_PAGE,
+    limit: isBusy ? ITEMS_WHILE_BUSY : ITEMS_PER_PAGE,
     bytesMax,
   })
   const sent = { ...from, key: items.at(-1)?.key ?? from.key, keysDone: !more }
@@ -129,6 +129,8 @@ function nextPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Pa
 }
 
 const ITEMS_PER_PAGE = 10_000
+/** Clients wait while a page is read, so its size adds to their slowest requests. */
+const ITEMS_WHILE_BUSY = 512
 
 /**
  * Fills a page with client sessions. Results are as large as the values in them, and those of one session may

@@ -178,7 +178,13 @@ interface SlotWork {
   /** The newest question to the source in this epoch, and whether it waits for its answer. */
   question: { readonly id: number; readonly askedAt: Millis; readonly isOpen: boolean } | null
   /** The search for keys of other chains after this move: the last key that was looked at. */
-  sweep: { readonly ended: number; readonly upTo: Key | null; readonly isOver: boolean } | null
+  sweep: {
+    readonly ended: number
+    readonly upTo: Key | null
+    readonly isOver: boolean
+    /** The end of the log after the last step. If the log has grown since, clients write. */
+    readonly last: Seq
+  } | null
   /** The move of which this replica holds its whole part, and whether its disk has that. */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
 }

@@ -2,7 +2,7 @@
  * The CRAQ replica (CRAQ §2; ARCHITECTURE §3 to §6): one chain at one server. Events go in, effects come out.
  * The core knows nothing of sockets, files, clocks and coordinators: those are events and effects, too.
  */
-import { type ChainConfig, hasMoves } from '../protocol/chain-config.ts'
+import { type ChainConfig, hasMoves, tailOf } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
@@ -13,7 +13,7 @@ import type { Outbox, ReplicaEvent } from './events.ts'
 import { onTick } from './housekeeping.ts'
 import { reportLeft } from './leaving.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
-import { onAppend, onLinkAccept, relinkUpstream, sendAck, settle } from './link-upstream.ts'
+import { onAppend, onLinkAccept, relinkUpstream, requestLink, sendAck, settle } from './link-upstream.ts'
 import {
   askNext,
   onBarrier,
@@ -22,6 +22,7 @@ import {
   onVersionQuery,
   onVersionReply,
   passBarriers,
+  takeBackQuestion,
 } from './read-path.ts'
 import { keepSlots, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
@@ -52,7 +53,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
     case 'write':
       return onWrite(replica, event, out)
     case 'message':
-      return onMessage(replica, event.from, event.message, out)
+      onMessage(replica, event.from, event.message, out)
+      return repeatFenced(replica, event.from, event.message, out)
     case 'durable':
       return onDurable(replica, event, out)
     case 'store-flushed':
@@ -116,6 +118,22 @@ export function passesFence(
     () => `${message.type} of epoch ${message.epoch} in epoch ${epoch}`,
   )
   return true
+}
+
+/**
+ * Repeats at once what a neighbour has dropped at its fence. A move of slots changes the epoch of links that
+ * stay, so no handshake makes up for that, and clients would wait for the next heartbeat or retry.
+ */
+function repeatFenced(replica: Replica, from: ServerId, { type }: ChainMessage, out: Outbox): void {
+  if (type !== 'config' && type !== 'config-request') return
+  const { config, upstream, downstream } = replica
+  if (config === null || !hasMoves(config)) return
+  // An empty append shows the gap.
+  if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
+  if (tailOf(config)?.server === from) takeBackQuestion(replica)
+  if (upstream?.server !== from) return
+  if (upstream.linked) upstream.ackWanted = true
+  else requestLink(replica, out)
 }
 
 function handle(

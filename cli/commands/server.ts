@@ -29,7 +29,7 @@ const options = {
     'Only with Apache ZooKeeper: its tickTime in milliseconds, by which a renewal may reach its leader late',
   ),
   'join-rate': numberOr(
-    25,
+    10,
     'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
   ),
   'fan-out-bytes': number(

@@ -75,6 +75,8 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
+/** Keys of moving slots come in their order, so small batches share few pages, and pause clients less. */
+const COPIED_KEYS = 2048
 
 /** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -89,6 +91,7 @@ export class LmdbStore implements DurableStore {
   #applied: Position = EMPTY_POSITION
   #keyCount = 0
   hasParts = false
+  storedBytes = 0
   #active = new Overlay()
   /** Batches that wait to be written, the newest first. */
   #sealed: SealedOverlay[] = []
@@ -139,7 +142,7 @@ export class LmdbStore implements DurableStore {
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
     this.#active.touch()
-    this.#schedule()
+    this.#schedule(entry.copied === undefined ? this.#batch.keys : COPIED_KEYS)
   }
 
   readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
@@ -372,9 +375,9 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  #schedule(): void {
+  #schedule(keys = this.#batch.keys): void {
     if (this.#failure !== null || this.#closed) return
-    const { bytes, keys, delayMs } = this.#batch
+    const { bytes, delayMs } = this.#batch
     if (this.#active.bytes >= bytes || this.#active.items.size >= keys) {
       this.#seal()
       this.#immediate ??= setImmediate(() => {
@@ -434,6 +437,7 @@ export class LmdbStore implements DurableStore {
       )
     await committed
     this.#file.seeCommitted()
+    this.storedBytes = this.#file.items.bytes
     this.#sealed.pop()
     this.#writtenCount = batch
     await this.#lastFlush
@@ -462,6 +466,7 @@ export class LmdbStore implements DurableStore {
     if (meta === null) return
     const { keyCount, applied, memberEpoch, receivingSnapshot } = meta
     this.#keyCount = keyCount
+    this.storedBytes = this.#file.items.bytes
     this.hasParts = this.scan({ prefix: RESERVED, after: null, limit: 1 }).length > 0
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = { memberEpoch, receivingSnapshot }

@@ -26,8 +26,11 @@ const [self, incarnation, key] = [asServerId('n1'), asIncarnation(1), asKey('k')
 function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const replica = createReplica({ chain, self, incarnation, store: new MemoryStore(), limits })
   const told: ChainMessage[] = []
+  const [sent, replies]: [string[], unknown[]] = [[], []]
   const out: Outbox = {
-    ...{ persist() {}, send() {}, reply() {}, report() {}, flushStore() {}, note() {} },
+    ...{ persist() {}, report() {}, flushStore() {}, note() {} },
+    send: (_to, { type }) => sent.push(type),
+    reply: (_request, result) => replies.push(result),
     tellChain: (_chain, _to, message) => told.push(message),
   }
   const turn = (event: ReplicaEvent) => {
@@ -42,7 +45,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   }
   configure(1, { moving: MOVE })
   return {
-    ...{ replica, told, turn, configure },
+    ...{ replica, told, sent, replies, turn, configure },
     hear(other: { told: ChainMessage[] }) {
       for (const message of other.told.splice(0)) turn({ type: 'message', from: self, message })
     },
@@ -97,4 +100,54 @@ test('a late page of a move that was taken back does not count for the next move
   })
   target.hear(source)
   expect(target.replica.store.get(key)).toBeNull()
+})
+
+function copied() {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  for (let page = 0; page < 5; page++) {
+    source.hear(target)
+    target.hear(source)
+  }
+  return { source, target }
+}
+
+test('without sync, both chains report a move only when their stores are on the disk', () => {
+  for (const { replica, turn } of Object.values(copied())) {
+    expect(replica.lastReport?.took).toBeUndefined()
+    turn({ type: 'store-flushed' })
+    expect(replica.lastReport?.took).toMatchObject({ move: 1, epoch: 1 })
+  }
+})
+
+test('a client that knows the new map before the new chain does is not sent back meanwhile', () => {
+  const { target } = copied()
+  target.increment(1)
+  expect(target.replies).toEqual([])
+  target.configure(2, { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } })
+  expect(target.replies).toHaveLength(1)
+})
+
+test('what a successor has dropped before it heard of a move is repeated without a tick', () => {
+  const { replica, sent, turn, configure, increment } = headOf(MOVE.from)
+  const [from, epoch, last] = [asServerId('n2'), asEpoch(2), replica.log.commit]
+  const members = [self, from].map((server) => ({ server, incarnation, serving: true, leaving: false }))
+  configure(epoch, { members })
+  const link = {
+    type: 'link-request',
+    epoch,
+    incarnation,
+    attempt: 1,
+    last,
+    commit: last,
+    transfer: 0,
+  } as const
+  turn({ type: 'message', from, message: link })
+  turn({ type: 'lease', untilMs: asMillis(1000) })
+  configure(3, { members, moving: MOVE })
+  increment(1)
+  const options = { consistency: { type: 'strong' }, atLeast: last.seq } as const
+  turn({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
+  sent.length = 0
+  turn({ type: 'message', from, message: { type: 'config-request', epoch } })
+  expect(sent).toEqual(['config', 'append', 'version-query'])
 })

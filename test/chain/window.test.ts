@@ -149,6 +149,20 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
   expect([keys.size, received]).toEqual([20, replica.log.last])
 })
 
+test.each([
+  [50_000, 'entries'],
+  [50_001, 'a snapshot'],
+])('an empty joiner of a chain that keeps all of its %i entries gets %s', (count, wanted) => {
+  const { replica, put, commitAll, link } = soleMember()
+  for (let i = 0; i < count; i++) {
+    put('key', 1)
+    commitAll()
+  }
+  expect(replica.log.has(EMPTY)).toBe(true)
+  link(EMPTY, 0)
+  expect(replica.downstream?.snapshot === null ? 'entries' : 'a snapshot').toBe(wanted)
+})
+
 /** Client sessions that keep so many results each. */
 function withResults(store: CleanStore, { sessions, results }: { sessions: number; results: WriteResult[] }) {
   let seq = 0
