@@ -1,25 +1,21 @@
 /** Says whether slots can move in a cluster, and how far they are. */
+import { whySlotsStay } from '../coordinator/manager/slot-moves.ts'
 import { isWanted } from '../protocol/cluster.ts'
 import { asChainId } from '../protocol/ids.ts'
 import type { ClusterTree } from './cluster-tree.ts'
+import { managerView } from './manager-view.ts'
 
 /** @throws slots cannot be shared out anew now. The message says why. */
 export function checkSlotsMayMove(tree: ClusterTree): void {
-  const obstacle = whyNot(tree)
+  const obstacle = whySlotsStay(managerView(tree)) ?? workUnderWay(tree)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 
-function whyNot({ options, chains, removed, servers, slotOrders }: ClusterTree): string | null {
-  const { chainCount, replication } = options
-  if (replication !== 'craq' && replication !== 'chain')
-    return `slots only move between chains, and this cluster has --replication ${replication}`
+function workUnderWay({ options, chains, removed, slotOrders }: ClusterTree): string | null {
   if (slotOrders.length > 0) return 'slots are moving (catenary slots list): wait until they have arrived'
-  if (chains.length + removed.length < chainCount || chains.some(({ config }) => config === null))
+  if (chains.length + removed.length < options.chainCount || chains.some(({ config }) => config === null))
     return 'not all chains have been created yet'
-  const old = [...servers.values()].filter(({ movesSlots }) => movesSlots !== true)
-  return old.length === 0
-    ? null
-    : `${old.map(({ server }) => server).join(', ')} must run a newer version first`
+  return null
 }
 
 /** Says which chains are still to get slots, or to be removed; null: none. */

@@ -65,7 +65,7 @@ function beginNext(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slot
       continue
     }
     const last = Math.max(...[...chains.values()].map(({ config }) => lastMoveOf(config)))
-    const obstacle = whyNot(view) ?? whoLags(view, chains, last)
+    const obstacle = whySlotsStay(view) ?? whoLags(view, chains, last)
     if (obstacle !== null) return { ...waits(order.to, obstacle), done }
     const slots = commonRanges(from.config.slots, order.slots)
     const move = { number: last + 1, from: from.config.chain, to: order.to, slots }
@@ -93,7 +93,7 @@ function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slo
 }
 
 /** Returns why slots cannot move in this cluster now; null: they can. */
-function whyNot({ options, servers }: ManagerView): string | null {
+export function whySlotsStay({ options, servers }: ManagerView): string | null {
   if (options.replication !== 'craq' && options.replication !== 'chain')
     return `slots only move between chains, and this cluster has --replication ${options.replication}`
   const old = [...servers.values()].filter(({ movesSlots }) => movesSlots !== true)

@@ -3,7 +3,7 @@
  * compare-and-set. The chains do not depend on it for their safety: an old view, two leaders at once or a
  * lost reply can only make a write fail (ARCHITECTURE §4).
  */
-import type { CoordinatorClient, CoordinatorState, MultiStep } from '../../client/coordinator/api.ts'
+import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { PlannerLimits } from '../../coordinator/manager/limits.ts'
 import { plan } from '../../coordinator/manager/planner.ts'
@@ -16,26 +16,24 @@ import {
   type Proposal,
   type SlotOrder,
 } from '../../coordinator/manager/view.ts'
-import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { rangesText } from '../../protocol/slots.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
   BALANCE_ORDER_PATH,
-  chainPath,
   headOrderPath,
   notesToJson,
   PATHS,
   resetPath,
   slotOrderPath,
-  syncedPath,
   TREE,
 } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import { closeTree } from './close-tree.ts'
 import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
 import { Election } from './election.ts'
+import { stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
 import { TreeMirror } from './tree-mirror.ts'
 
@@ -419,30 +417,10 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #write(proposal: Proposal, { options, version }: FoundCluster): Promise<void> {
-    const { chain, config, expectedVersion, pair, step, reason } = proposal
-    const path = chainPath(chain)
-    // The reason is for people who read the znode, and for the log of the chain's head. A configuration is
-    // read without it.
-    const textOf = (one: ChainConfig) => JSON.stringify({ ...one, clusterId: options.clusterId, reason })
-    const json = textOf(config)
-    // A version alone proves little: the same chain may have reached the same number in a tree that was made
-    // anew.
-    const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
-    if (expectedVersion === -1)
-      steps.push(
-        { type: 'create', path, data: json },
-        { type: 'create', path: syncedPath(chain), data: null },
-      )
-    else steps.push({ type: 'setData', path, data: json, version: expectedVersion })
-    if (pair !== undefined) {
-      const { chain: other, expectedVersion: known } = pair
-      steps.push({ type: 'setData', path: chainPath(other), data: textOf(pair.config), version: known })
-    }
-    // The order is deleted in the same transaction: it must not be obeyed twice.
-    if (step === 'reset') steps.push({ type: 'delete', path: resetPath(chain) })
+  async #write(proposal: Proposal, cluster: FoundCluster): Promise<void> {
+    const { chain, config, step, reason } = proposal
     try {
-      await this.#client.multi(steps)
+      await this.#client.multi(stepsOf(proposal, cluster))
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
       this.#log.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
