@@ -8,26 +8,32 @@
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { Outbox } from './events.ts'
-import { cleanGiven } from './slot-owner.ts'
+import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 import type { Replica } from './state.ts'
 
-/** Brings this replica's part of a move to the disk, once all of it has committed. */
+/** Brings this replica's part of a move to the disk, once it is whole. */
 export function keepSlots(replica: Replica, out: Outbox): void {
   const { slots } = replica
-  const part = wholePart(replica)
+  const isOnDisk = out.isSynced?.() === true
+  const part = wholePart(replica, isOnDisk)
   if (part?.move === slots.kept?.move && part?.epoch === slots.kept?.epoch) return
-  slots.kept = part === undefined ? null : { ...part, isOnDisk: out.isSynced?.() === true }
-  if (slots.kept === null || slots.kept.isOnDisk) return
+  slots.kept = part === undefined ? null : { ...part, isOnDisk }
+  if (part === undefined || isOnDisk) return
   replica.flushesPending++
   out.flushStore()
 }
 
-function wholePart(replica: Replica): ReplicaReport['took'] {
+function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   const { config, store, log, slots } = replica
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving
-  if (from === replica.chain) return cleanGiven(replica) === null ? undefined : { move, epoch: config.epoch }
+  if (from === replica.chain) {
+    // A synced log is enough, so this report need not wait for the commit. A store has only clean entries.
+    const given = isSynced ? newestGiven(replica) : cleanGiven(replica)
+    const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
+    return isHere ? { move, epoch: config.epoch } : undefined
+  }
   if (log.isDirty(STATE_KEY)) return slots.kept ?? undefined
   const { copy } = slotStateOf(store.get(STATE_KEY))
   if (copy?.move !== move || copy.wholeIn === null) return undefined

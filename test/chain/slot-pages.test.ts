@@ -149,5 +149,7 @@ test('what a successor has dropped before it heard of a move is repeated without
   turn({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
   sent.length = 0
   turn({ type: 'message', from, message: { type: 'config-request', epoch } })
-  expect(sent).toEqual(['config', 'append', 'version-query'])
+  expect(sent.splice(0)).toEqual(['config'])
+  turn({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
+  expect(sent).toEqual(['append', 'version-query'])
 })
