@@ -94,7 +94,7 @@ export const SLOT_RULES = {
       file: 'chain/slot-source.ts',
       find: 'given !== null && replica.log.isDirty(GIVEN_KEY)',
       replace: 'false',
-      noticed: { exploring: '--targets 1 --writes 0 --crashes 0' },
+      noticed: { exploring: '--targets 1 --retries 0 --crashes 0' },
     },
   },
   'map-without-epoch': {
@@ -103,16 +103,16 @@ export const SLOT_RULES = {
       file: 'coordinator/manager/slot-moves.ts',
       find: ' && took.epoch === from.epoch',
       replace: '',
-      noticed: { exploring: POWER_CUT },
+      noticed: { exploring: `${ALONE} --power-cuts 1 --hasty 1 --retries 0` },
     },
   },
   'trusts-its-log': {
-    rule: 'the configuration decides who owns a slot, and not the log',
+    rule: 'the configuration decides who owns a slot, and not what the log has left in the store',
     source: {
       file: 'chain/slot-owner.ts',
       find: '!keys.every((key) => rangesHave(config.slots, slotOf(key)))',
       replace:
-        '!keys.every((key) => rangesHave(config.slots, slotOf(key)) || (!config.moving && replica.store.get(key) && !replica.store.get(GIVEN_KEY)))',
+        '!keys.every((key) => rangesHave(config.slots, slotOf(key)) || (!config.moving && replica.store.get(key)))',
       noticed: { exploring: POWER_CUT },
     },
   },
@@ -131,7 +131,7 @@ export const SLOT_RULES = {
       file: 'coordinator/manager/slot-moves.ts',
       find: '[from, to].every(',
       replace: '[to].every(',
-      noticed: { exploring: `${ALONE} --power-cuts 1 --retries 0` },
+      noticed: { exploring: `${ALONE} --power-cuts 1` },
     },
   },
   'page-of-another-life': {

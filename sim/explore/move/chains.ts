@@ -104,8 +104,9 @@ export class Chains {
       chains: ids.map((_, i) => chainOf(i).id),
       durability: powerCuts > 0 ? 'memory' : 'sync',
       restarts: powerCuts > 0,
-      // Committed entries are forgotten at once, unless the move needs them.
-      limits: { retainedBytesMax: 1 },
+      // Committed entries are forgotten at once, unless the move needs them. A head that has started again
+      // does not know what the move needs, so it could never answer a question that is repeated then.
+      limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
       broken: {},
       packets: this.#packets,
     })
