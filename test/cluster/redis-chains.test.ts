@@ -8,8 +8,11 @@ import { promisify } from 'node:util'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { builtEntry, startTestCluster, type TestCluster } from '../support/cluster.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { registrationFromJson, serverPath } from '../../runtime/cluster-znodes.ts'
+import { builtEntry, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const run = promisify(execFile)
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`)
@@ -116,6 +119,8 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
   const client = await testing.connect()
   const ioredis = openIoredis({ keyPrefix: 'ioredis:' })
   const nodeRedis = await openNodeRedis()
+  const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
+  await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
   const loads = {
     'count:': load((key) => client.increment(key)),
     'ioredis:': load((key) => ioredis.incr(key)),
@@ -124,6 +129,10 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
   // c0 keeps some slots: node-redis gives up a server without any, and the requests that it has sent there.
   await catenary('slots', 'move', '100-9000', '--to', 'c2', '--wait')
   await catenary('slots', 'move', '4000-4999,5000', '--to', 'c0', '--wait')
+  python.child.stdin?.end()
+  await python
+  const { stdout } = await run('redis-cli', ['--cluster', 'check', `127.0.0.1:${ports[0]}`])
+  expect(stdout).toContain('All 16384 slots covered')
   const { chains } = JSON.parse(await catenary('slots', 'list', '--json'))
   expect(chains.map(({ slots }: { slots: unknown }) => slots)).toEqual([
     [
@@ -141,6 +150,12 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
     const counts = [...(await end())].map(([key, count]) => [prefix === 'count:' ? key : prefix + key, count])
     expect(await countsOf(client, prefix)).toEqual(new Map(counts as [string, number][]))
   }
+  // The moves have brought the stores to the disk, and the balance needs their sizes.
+  const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
+  const told = async () =>
+    registrationFromJson(Buffer.from((await tree.getData(serverPath('n1'))).data).toString())
+  await until('n1 tells the size of c2', async () => ((await told())?.bytes?.[asChainId('c2')] ?? 0) > 0)
+  await tree.close()
   ioredis.disconnect()
   nodeRedis.destroy()
   failed = false

@@ -39,8 +39,14 @@ function viewOf(
   {
     orders = [ORDER],
     reports = [],
+    ofSource = reports,
     old = false,
-  }: { orders?: readonly SlotOrder[]; reports?: readonly ReplicaReport[]; old?: boolean } = {},
+  }: {
+    orders?: readonly SlotOrder[]
+    reports?: readonly ReplicaReport[]
+    ofSource?: readonly ReplicaReport[]
+    old?: boolean
+  } = {},
 ): ManagerView {
   const server = (id: string) => ({
     ...{ server: asServerId(id), incarnation: asIncarnation(1), host: 'h', port: 1, httpPort: 1, zone: '' },
@@ -62,7 +68,7 @@ function viewOf(
     chains: new Map(
       configs.map((config): [typeof C0, ChainView] => [
         config.chain,
-        { config, dataVersion: 7, reports: config.chain === C1 ? reports : [], reset: null },
+        { config, dataVersion: 7, reports: config.chain === C1 ? reports : ofSource, reset: null },
       ]),
     ),
     slotOrders: orders,
@@ -89,6 +95,12 @@ describe('moves of slots', () => {
     expect(withReports(took('n1', 5), took('n2', 5))).toEqual([
       'end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1',
     ])
+  })
+
+  test('it waits for the disks of the old chain, which hold the results of the writes', () => {
+    const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+    const reports = [took('n1', 5), took('n2', 5)]
+    expect(planned(viewOf(configs, { reports, ofSource: [took('n1', 5)] }))).toEqual([])
   })
 
   test('without its order, a move is given up, and the old chain keeps the slots', () => {
