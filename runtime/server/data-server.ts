@@ -5,28 +5,21 @@
  */
 
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
-import { noProcedures, type Procedures } from '../../chain/procedures.ts'
-import { foreignKeys } from '../../chain/slot-target.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { noProcedures } from '../../chain/procedures.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainNote } from '../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import {
-  hasFixedMembers,
-  READERS,
-  type ReplicaReport,
-  type Replication,
-  type ServerRegistration,
-} from '../../protocol/cluster.ts'
+import { READERS, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { asError } from '../as-error.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
-import type { FsyncPolicy } from '../storage/wal/wal.ts'
 import { ChainLog } from './chain-log.ts'
 import { ClientDoor } from './client-door.ts'
 import { ClusterView } from './cluster-view.ts'
+import { type DataServerOptions, tickMsOf } from './data-server-options.ts'
 import { DoorTalk } from './door-talk.ts'
 import type { DoorTimes } from './door-times.ts'
 import { LogDurability } from './durability.ts'
@@ -49,41 +42,6 @@ import { Ticker } from './ticker.ts'
 import { Turn, type TurnPhase } from './turn.ts'
 import { ValueFanOut } from './value-fan-out.ts'
 
-export interface DataServerOptions {
-  readonly id: ServerId
-  readonly incarnation: Incarnation
-  readonly clusterId: string
-  readonly fsync: FsyncPolicy
-  /** Default: craq. */
-  readonly replication?: Replication
-  /** Makes the replicas. Default: those of a chain; the other protocols need their own. */
-  readonly makeHost?: MakeHost
-  readonly limits?: Partial<ChainLimits>
-  /** Default: none. */
-  readonly procedures?: Procedures
-  /** The head sends entries of this size and above to every member at once (CRAQ §4.2). Default: null. */
-  readonly fanOutBytes?: number | null
-  /** Interval of retries, heartbeats and expiry. Default: 105; 25 for a quorum, which counts in ticks. */
-  readonly tickMs?: number
-  /** Whether ticks are rarer while nothing is to do. Default: true. */
-  readonly rests?: boolean
-  /** Hears what a replica has to tell the manager. */
-  readonly onReport: (chain: ChainId, report: ReplicaReport) => void
-  /** Hears of a server that speaks to this one although the coordinators have not announced it. */
-  readonly onStranger?: (server: ServerId) => void
-  /** The disk has failed, and this server has left every chain. */
-  readonly onStorageFailed: (error: Error) => void
-}
-
-/**
- * This is a little more than a heartbeat, so that each tick of an idle chain sends one. Each tick wakes the
- * process, which costs about 0.2 ms. Nothing that clients wait for depends on ticks: messages cause it.
- */
-const TICK_MS = 105
-/** Raft counts its time in ticks, so they are finer where it keeps the copies alike. */
-const QUORUM_TICK_MS = 25
-/** Bytes of one chain's changes that may wait for the disk of its store. */
-const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 const DONE = Promise.resolve()
 
 export class DataServer {
@@ -119,16 +77,10 @@ export class DataServer {
   #ticker: Ticker | null = null
   #storageError: Error | null = null
   #incarnation: Incarnation
-  #lease = asMillis(0)
-  /** The rest of the lease at its last renewal. It is below 0 if the lease had run out. */
-  #leaseMarginMs = 0
-  #leaseLapses = 0
   readonly #configurations: KnownConfigurations
   readonly #reconfigurations: Reconfigurations
   /** When the last delegation of an earlier life has surely ended. */
   #delegatedUntilMs = 0
-  /** False from the loss of the session until the next life begins. */
-  #alive = true
   #closed = false
   #otherCluster: string | null = null
   /** Messages from one chain to another whose replicas are both here. */
@@ -211,9 +163,7 @@ export class DataServer {
     this.#outgoing.carrier = carrier
     for (const chain of this.#hosts.keys()) carrier.hearAll?.(chain)
     this.#address = address
-    const { replication = 'craq', tickMs = hasFixedMembers(replication) ? QUORUM_TICK_MS : TICK_MS } =
-      this.#options
-    this.#ticker = new Ticker(this.#ports.timers, tickMs, () => this.#onTick())
+    this.#ticker = new Ticker(this.#ports.timers, tickMsOf(this.#options), () => this.#onTick())
   }
 
   get address(): Address | null {
@@ -225,15 +175,12 @@ export class DataServer {
   }
 
   replica(chain: ChainId): Replica | null {
-    const host = this.#hosts.get(chain)
-    return host instanceof ReplicaHost ? host.replica : null
+    return this.#hosts.replica(chain)
   }
 
   /** Returns how many keys clients see in a chain; null: it has no copy here. */
   keyCount(chain: ChainId): number | null {
-    const replica = this.replica(chain)
-    if (replica === null) return this.#hosts.get(chain)?.store.keyCount ?? null
-    return replica.store.keyCount - foreignKeys(replica).copied
+    return this.#hosts.keyCount(chain)
   }
 
   /** Returns this server's copy of a chain, whichever protocol keeps it like the others. */
@@ -255,10 +202,8 @@ export class DataServer {
       procedures: this.#options.procedures ?? noProcedures,
       server: this.#parts,
     })
-    this.#hosts.set(chain, host)
     this.#outgoing.carrier.hearAll?.(chain)
-    this.#hosts.step(host, { type: 'lease', untilMs: this.#lease })
-    if (!this.#alive) this.#hosts.step(host, { type: 'session-lost' })
+    this.#hosts.add(host)
     return host
   }
 
@@ -298,10 +243,8 @@ export class DataServer {
 
   /** Their receivers work on them in the next turn. */
   #deliverOwn(): void {
-    for (const { chain, message } of this.#ownMessages.splice(0)) {
-      const host = this.#hosts.get(chain)
-      if (host !== undefined) this.#hosts.step(host, { type: 'message', from: this.id, message })
-    }
+    for (const { chain, message } of this.#ownMessages.splice(0))
+      this.#hosts.stepChain(chain, { type: 'message', from: this.id, message })
   }
 
   /** Lets each replica put what its turn has caused into one message for each neighbour. */
@@ -365,10 +308,7 @@ export class DataServer {
 
   #openFanOut(): ValueFanOut {
     // A timer may release what was held back, so the replica is told the time as well.
-    const late = (chain: ChainId, event: ReplicaEvent) => {
-      const host = this.#hosts.get(chain)
-      if (host !== undefined && !this.#closed) this.#hosts.step(host, event)
-    }
+    const late = (chain: ChainId, event: ReplicaEvent) => this.#closed || this.#hosts.stepChain(chain, event)
     return new ValueFanOut({
       self: this.id,
       minBytes: this.#options.fanOutBytes ?? Number.POSITIVE_INFINITY,
@@ -395,18 +335,9 @@ export class DataServer {
     this.#hosts.stepAll({ type: 'peer-down', server })
   }
 
-  /**
-   * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
-   * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
-   */
-  readonly #keepsUp = (chain: ChainId): boolean =>
-    (this.#hosts.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
-
   #onDurable(): void {
-    for (const [chain, { position, rewrites }] of this.#log.takeDurable(this.#keepsUp)) {
-      const host = this.#hosts.get(chain)
-      if (host !== undefined) this.#hosts.step(host, { type: 'durable', position, rewrites })
-    }
+    for (const [chain, { position, rewrites }] of this.#log.takeDurable(this.#hosts.keepsUp))
+      this.#hosts.stepChain(chain, { type: 'durable', position, rewrites })
   }
 
   #onTick(): 'idle' | 'busy' {
@@ -478,12 +409,7 @@ export class DataServer {
 
   /** Extends the lease of the present session. @param untilMs - its new end, on this process's `clock`. */
   renewLease(untilMs: number): void {
-    if (this.#lease > 0) {
-      this.#leaseMarginMs = this.#lease - this.clock.nowMs()
-      if (this.#leaseMarginMs < 0) this.#leaseLapses++
-    }
-    this.#lease = asMillis(untilMs)
-    this.#hosts.stepAll({ type: 'lease', untilMs: this.#lease })
+    this.#hosts.renewLease(asMillis(untilMs))
   }
 
   /**
@@ -491,8 +417,7 @@ export class DataServer {
    * reads then go through the chain, and everything else goes on.
    */
   dropLease(): void {
-    this.#lease = asMillis(0)
-    this.#hosts.stepAll({ type: 'lease', untilMs: this.#lease })
+    this.#hosts.dropLease()
   }
 
   /** Notes which other cluster the coordinators serve. Null: they serve ours. */
@@ -501,15 +426,12 @@ export class DataServer {
   }
 
   loseSession(): void {
-    this.#lease = asMillis(0)
-    this.#alive = false
-    this.#hosts.stepAll({ type: 'session-lost' })
+    this.#hosts.loseSession()
   }
 
   beginLife(incarnation: Incarnation): void {
     this.#incarnation = incarnation
-    this.#alive = true
-    this.#hosts.stepAll({ type: 'incarnation', incarnation })
+    this.#hosts.beginLife(incarnation)
   }
 
   /** Leaves every chain, because this server can promise nothing. The process stays up to say why. */
@@ -527,9 +449,7 @@ export class DataServer {
 
   /** The content of the data directory for each chain that this server has served. */
   get holds(): ServerRegistration['holds'] {
-    const holds: Record<ChainId, NonNullable<HostedReplica['held']>> = {}
-    for (const [chain, { held }] of this.#hosts) if (held !== null) holds[chain] = held
-    return holds
+    return this.#hosts.holds
   }
 
   /** How many configurations of a chain this life has adopted. */
@@ -546,10 +466,7 @@ export class DataServer {
       otherCluster: this.#otherCluster,
       address: this.#address,
       httpPort: this.httpPort,
-      leaseMs: Math.max(0, Math.round(this.#lease - this.clock.nowMs())),
-      leaseMarginMs: Math.round(this.#leaseMarginMs),
-      leaseLapses: this.#leaseLapses,
-      admitted: this.#alive && this.#lease > 0,
+      ...this.#hosts.leaseStatus,
       pendingRequests: this.#door.pendingCount + this.local.count,
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
@@ -559,12 +476,7 @@ export class DataServer {
       ...this.#ports.resources(),
       cluster: this.#ports.memory?.options ?? null,
       configurations: this.#configurations.newest,
-      replicas: [...this.#hosts.values()].map((host) => ({
-        ...host.status,
-        holdsData: host.held !== null,
-        heldEpoch: host.held?.epoch ?? 0,
-        storeBacklogBytes: host.store.overlayBytes,
-      })),
+      replicas: this.#hosts.statuses,
     }
   }
 

@@ -1,13 +1,23 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { asMillis, type ChainId, type Millis } from '../../protocol/ids.ts'
+import { foreignKeys } from '../../chain/slot-target.ts'
+import type { Replica } from '../../chain/state.ts'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
+import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
 import type { DataServerPorts } from './ports.ts'
-import type { HostedReplica } from './replica-host.ts'
+import { type HostedReplica, ReplicaHost } from './replica-host.ts'
 
-/**
- * The replicas of a data server, by chain. They know the time only from here, because cores have no clock.
- */
+/** Bytes of one chain's changes that may wait for the disk of its store. */
+const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
+
+/** The replicas of a data server, by chain. They learn the time and the server's lease only from here. */
 export class HostedReplicas extends Map<ChainId, HostedReplica> {
   readonly #clock: DataServerPorts['clock']
+  #lease = asMillis(0)
+  /** The rest of the lease at its last renewal. It is below 0 if the lease had run out. */
+  #leaseMarginMs = 0
+  #leaseLapses = 0
+  /** False from the loss of the session until the next life begins. */
+  #alive = true
 
   constructor(clock: DataServerPorts['clock']) {
     super()
@@ -30,6 +40,87 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     const nowMs = asMillis(this.#clock.nowMs())
     host.setClock(nowMs, asMillis(this.#clock.wallMs))
     host.step(event)
+  }
+
+  /** Gives an event to the replica of a chain, if there is one here. */
+  stepChain(chain: ChainId, event: ReplicaEvent): void {
+    const host = this.get(chain)
+    if (host !== undefined) this.step(host, event)
+  }
+
+  /** Takes a new replica, and tells it what the others know of lease and session. */
+  add(host: HostedReplica): void {
+    this.set(host.chain, host)
+    this.step(host, { type: 'lease', untilMs: this.#lease })
+    if (!this.#alive) this.step(host, { type: 'session-lost' })
+  }
+
+  renewLease(untilMs: Millis): void {
+    if (this.#lease > 0) {
+      this.#leaseMarginMs = this.#lease - this.#clock.nowMs()
+      if (this.#leaseMarginMs < 0) this.#leaseLapses++
+    }
+    this.#lease = untilMs
+    this.stepAll({ type: 'lease', untilMs })
+  }
+
+  dropLease(): void {
+    this.#lease = asMillis(0)
+    this.stepAll({ type: 'lease', untilMs: this.#lease })
+  }
+
+  loseSession(): void {
+    this.#lease = asMillis(0)
+    this.#alive = false
+    this.stepAll({ type: 'session-lost' })
+  }
+
+  beginLife(incarnation: Incarnation): void {
+    this.#alive = true
+    this.stepAll({ type: 'incarnation', incarnation })
+  }
+
+  /**
+   * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
+   * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
+   */
+  readonly keepsUp = (chain: ChainId): boolean =>
+    (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
+
+  /** Returns the core of a chain's replica; null: there is none here, or another protocol keeps the copy. */
+  replica(chain: ChainId): Replica | null {
+    const host = this.get(chain)
+    return host instanceof ReplicaHost ? host.replica : null
+  }
+
+  keyCount(chain: ChainId): number | null {
+    const replica = this.replica(chain)
+    if (replica === null) return this.get(chain)?.store.keyCount ?? null
+    return replica.store.keyCount - foreignKeys(replica).copied
+  }
+
+  get holds(): ServerRegistration['holds'] {
+    const holds: Record<ChainId, NonNullable<HostedReplica['held']>> = {}
+    for (const [chain, { held }] of this) if (held !== null) holds[chain] = held
+    return holds
+  }
+
+  get leaseStatus() {
+    return {
+      leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
+      leaseMarginMs: Math.round(this.#leaseMarginMs),
+      leaseLapses: this.#leaseLapses,
+      admitted: this.#alive && this.#lease > 0,
+    }
+  }
+
+  get statuses() {
+    return [...this.values()].map((host) => ({
+      ...host.status,
+      holdsData: host.held !== null,
+      heldEpoch: host.held?.epoch ?? 0,
+      storeBacklogBytes: host.store.overlayBytes,
+    }))
   }
 
   get areIdle(): boolean {

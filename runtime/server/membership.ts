@@ -2,9 +2,9 @@
  * A data server's part in the control plane: its session, lease, registration and reports, and what it learns
  * about configurations and other servers (ARCHITECTURE §4, §5). Nothing on the data path waits for any of it.
  */
+
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
-import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
@@ -21,65 +21,12 @@ import {
   serverPath,
 } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
-import type { ClusterMemory } from './cluster-memory.ts'
 import { Lease } from './lease.ts'
+import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
 import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
-
-/** The part of a data server that its membership uses. */
-export interface MembershipServer {
-  readonly id: ServerId
-  /** The clock that leases are measured with. */
-  readonly clock: { nowMs(): number }
-  /** The data that the server could bring into each chain. */
-  readonly holds: ServerRegistration['holds']
-  /** Newest known epoch of each chain. Absent: it has heard of no configuration. */
-  readonly seen?: ServerRegistration['seen']
-  /** Set when its disk has failed and it serves nothing any more. */
-  readonly storageError: Error | null
-  /** Whether its disk has no room for another chain. Absent: it has room. */
-  readonly isFull?: boolean
-  /** Whether clients may still answer reads on its behalf. Absent: they may not. */
-  readonly isDelegating?: boolean
-  /** Lets the server trust its configurations until this time on its `clock`. */
-  renewLease(untilMs: number): void
-  /** Ends the lease. The server keeps its place in the chains, which epochs protect (ARCHITECTURE §6). */
-  dropLease(): void
-  /** Tells which other cluster the coordinators serve; null: they serve the server's own. */
-  meetCluster(other: string | null): void
-  /** Must stop the service before it returns. */
-  loseSession(): void
-  beginLife(incarnation: Incarnation): void
-  learnServer(registration: ServerRegistration): void
-  /** Takes a configuration. Rejects if the chain's store cannot be opened. */
-  learnConfig(config: ChainConfig, reason: string | null): Promise<void>
-  failStorage(error: Error): void
-}
-
-export interface MembershipOptions {
-  readonly server: MembershipServer
-  /** The cluster whose data this server holds. It joins no other one. */
-  readonly clusterId: string
-  /** Keeps the cluster's options. Default: nothing is kept. */
-  readonly memory?: Pick<ClusterMemory, 'options' | 'learnOptions'>
-  readonly coordinators: readonly string[]
-  /** Null: as the options of the cluster say when a session begins. */
-  readonly sessionTimeoutMs: number | null
-  /** How late the leader may hear of a touch: the tick of Apache ZooKeeper. Ours hears it at once. */
-  readonly touchLagMs: number
-  /** It is read at each renewal. */
-  readonly registration: Omit<
-    ServerRegistration,
-    'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'draining'
-  >
-  /** Returns a number greater than every earlier one. It is durable on return. */
-  readonly nextIncarnation: () => Incarnation
-  /** Gives each life's session to others that watch the tree. */
-  readonly onSession?: (client: CoordinatorClient) => void
-  readonly ports: ControlPorts
-}
 
 /** A life begins when a session is proven to reach our own cluster, and ends with that session. */
 interface Life {

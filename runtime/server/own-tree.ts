@@ -6,7 +6,7 @@
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { clusterOptionsFromJson, PATHS } from '../cluster-znodes.ts'
-import type { MembershipOptions } from './membership.ts'
+import type { MembershipOptions } from './membership-ports.ts'
 
 export const SHUT_OUT =
   'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'

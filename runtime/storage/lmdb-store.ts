@@ -43,7 +43,7 @@ import { mergedItems, taken, visibleLayers } from './lmdb/merged-items.ts'
 import { OneAtATime } from './lmdb/one-at-a-time.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
 import { RecentItems } from './lmdb/recent-items.ts'
-import { StoreFile } from './lmdb/store-file.ts'
+import { causeOf, StoreFile } from './lmdb/store-file.ts'
 
 const NEVER = asMillis(0)
 const disk = new OneAtATime()
@@ -483,17 +483,3 @@ export class LmdbStore implements DurableStore {
  * await store.flush()
  */
 export const openLmdbStore = (options: LmdbStoreOptions): LmdbStore => new LmdbStore(options)
-
-/**
- * Finds the reason of a failed commit. The library rejects the commit first and gives the reason by a second
- * promise, which must not stay unhandled.
- */
-async function causeOf(error: unknown): Promise<unknown> {
-  if (!(error instanceof Error) || !('commitError' in error) || !(error.commitError instanceof Promise))
-    return error
-  const reason = error.commitError.then(
-    () => error,
-    (cause: unknown) => cause,
-  )
-  return Promise.race([reason, new Promise((resolve) => setTimeout(resolve, 1000, error))])
-}

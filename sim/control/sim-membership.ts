@@ -1,6 +1,7 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
-import { Membership, type MembershipOptions } from '../../runtime/server/membership.ts'
+import { Membership } from '../../runtime/server/membership.ts'
+import type { MembershipOptions } from '../../runtime/server/membership-ports.ts'
 import { simControlPorts } from './control-ports.ts'
 import { SimLife, type SimPlace } from './session-platform.ts'
 

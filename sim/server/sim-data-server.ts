@@ -14,7 +14,8 @@ import {
   type Incarnation,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { DataServer, type DataServerOptions } from '../../runtime/server/data-server.ts'
+import { DataServer } from '../../runtime/server/data-server.ts'
+import type { DataServerOptions } from '../../runtime/server/data-server-options.ts'
 import type { Carrier, DataServerPorts, StoredRecord } from '../../runtime/server/ports.ts'
 import type { HostedReplica, MakeHost } from '../../runtime/server/replica-host.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'

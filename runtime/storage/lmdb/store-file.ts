@@ -123,3 +123,17 @@ export class StoreFile {
     return this.#root.close()
   }
 }
+
+/**
+ * Finds the reason of a failed commit. The library rejects the commit first and gives the reason by a second
+ * promise, which must not stay unhandled.
+ */
+export async function causeOf(error: unknown): Promise<unknown> {
+  if (!(error instanceof Error) || !('commitError' in error) || !(error.commitError instanceof Promise))
+    return error
+  const reason = error.commitError.then(
+    () => error,
+    (cause: unknown) => cause,
+  )
+  return Promise.race([reason, new Promise((resolve) => setTimeout(resolve, 1000, error))])
+}

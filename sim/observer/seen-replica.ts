@@ -1,0 +1,80 @@
+import type { Question, Replica } from '../../chain/state.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asSeq } from '../../protocol/ids.ts'
+
+/** The state of one replica when the observer looked at it last. */
+export interface Seen {
+  replica: Replica
+  config: ChainConfig | null
+  incarnation: number
+  serving: boolean
+  commit: number
+  localReads: number
+  question: Question | null
+  /**
+   * Uncommitted entries that the replica received, by seq. Its log may have trimmed them by the time when
+   * they are committed.
+   */
+  readonly got: Map<number, Entry>
+  last: number
+  /**
+   * State of its links: the entries that it counts as sent to and received by its successor, and whether it
+   * is linked to its predecessor.
+   */
+  sent: number
+  received: number
+  linked: boolean
+}
+
+export const newSeen = (replica: Replica): Seen => ({
+  replica,
+  config: null,
+  incarnation: replica.incarnation,
+  serving: false,
+  commit: 0,
+  localReads: replica.counters.localReads,
+  question: null,
+  got: dirtyOf(replica),
+  last: -1,
+  sent: 0,
+  received: 0,
+  linked: false,
+})
+
+/** Most events change nothing that the observer must check. */
+export const isUnchanged = (seen: Seen, replica: Replica): boolean =>
+  seen.last === replica.log.last &&
+  seen.commit === replica.log.commit.seq &&
+  seen.localReads === replica.counters.localReads &&
+  seen.question === replica.question &&
+  seen.config === replica.config &&
+  seen.serving === replica.serving &&
+  seen.incarnation === replica.incarnation &&
+  seen.sent === (replica.downstream?.sent ?? 0) &&
+  seen.received === (replica.downstream?.received ?? 0) &&
+  seen.linked === (replica.upstream?.linked ?? false)
+
+export function remember(seen: Seen, replica: Replica): void {
+  seen.config = replica.config
+  seen.incarnation = replica.incarnation
+  seen.serving = replica.serving
+  seen.commit = replica.log.commit.seq
+  seen.localReads = replica.counters.localReads
+  seen.question = replica.question
+  for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
+  seen.last = replica.log.last
+  seen.sent = replica.downstream?.sent ?? 0
+  seen.received = replica.downstream?.received ?? 0
+  seen.linked = replica.upstream?.linked ?? false
+}
+
+/** The entries above the commit point that a life begins with. */
+function dirtyOf({ log }: Replica): Map<number, Entry> {
+  const dirty = new Map<number, Entry>()
+  for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
+    const entry = log.entryAt(asSeq(seq))
+    if (entry !== null) dirty.set(seq, entry)
+  }
+  return dirty
+}
