@@ -1,6 +1,7 @@
 /** Writes the page and the guide as files that any web server can host, under any path. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { escapeHtml } from '../../../sim/checker/explain/text.ts'
 import { recordRun } from '../board/told-run.ts'
 import type { BoardView } from '../board/view.ts'
 import type { Chapter, Scenario } from '../chapters/chapter.ts'
@@ -59,7 +60,7 @@ function pageOf(
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<title>${escaped(title)} · Catenary</title>
+<title>${escapeHtml(title)} · Catenary</title>
 <style>${STYLE}</style>
 ${nav}
 <main>${body}</main>
@@ -73,8 +74,8 @@ async function runsOf(chapter: Chapter): Promise<string> {
   for (const slide of chapter.scenarios) {
     const stops = (await stopsOf(slide)).map((stop) => `<li>${stop}</li>\n`).join('')
     const link = `<a href="../index.html#${addressOf({ chapter, slide, stop: 0 })}">Run it.</a>`
-    html += `<details id="${slide.id}"><summary>${escaped(slide.title)}</summary>
-<ol>${stops}</ol><p>${escaped(slide.outcome)} ${link}</p></details>\n`
+    html += `<details id="${slide.id}"><summary>${escapeHtml(slide.title)}</summary>
+<ol>${stops}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
   }
   return html
 }
@@ -82,8 +83,8 @@ async function runsOf(chapter: Chapter): Promise<string> {
 /** Each sentence of a scenario, with what the machines hold at that moment. */
 async function stopsOf(scenario: Scenario): Promise<readonly string[]> {
   if (scenario.kind === 'stage')
-    return scenario.frames().map((frame) => escaped(frame.caption) + boxes(stageLines(frame), []))
-  if (scenario.kind === 'race') return scenario.stops.map(({ text }) => escaped(text))
+    return scenario.frames().map((frame) => escapeHtml(frame.caption) + boxes(stageLines(frame), []))
+  if (scenario.kind === 'race') return scenario.stops.map(({ text }) => escapeHtml(text))
   if (scenario.kind === 'history')
     return scenario.bars.map(
       ({ client, kind, value, from, to }) => `${client} ${kind}s ${value}, from time ${from} to time ${to}.`,
@@ -91,7 +92,7 @@ async function stopsOf(scenario: Scenario): Promise<readonly string[]> {
   const { board, stops } = await recordRun(scenario)
   return stops.map(({ say, look, atMs }) => {
     board.seek(atMs)
-    return escaped(say) + boxes(serverLines(board.view), look)
+    return escapeHtml(say) + boxes(serverLines(board.view), look)
   })
 }
 
@@ -120,11 +121,9 @@ function boxes(machines: readonly (readonly string[])[], look: readonly string[]
   const drawn = machines.map(([name = '', ...lines]) => {
     const text = lines
       .filter((line) => line !== '')
-      .map(escaped)
+      .map(escapeHtml)
       .join('<br>')
-    return `<div${look.includes(name) ? ' class="looked-at"' : ''}><b>${escaped(name)}</b> ${text}</div>`
+    return `<div${look.includes(name) ? ' class="looked-at"' : ''}><b>${escapeHtml(name)}</b> ${text}</div>`
   })
   return `<div class="boxes">${drawn.join('')}</div>`
 }
-
-const escaped = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;')
