@@ -5,7 +5,7 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
 import type { Student } from './protocol.ts'
-import { RunRecord } from './run-record.ts'
+import { type Move, RunRecord } from './run-record.ts'
 
 const SEEDS = 400
 
@@ -14,38 +14,69 @@ interface Pair {
   readonly follower: readonly LogEntry[]
 }
 
-/** The lecture's three cases come first, then random logs, short ones first. */
-export function backupRuns(student: Student): (() => Promise<RunRecord>)[] {
+/** The state of both members between two steps. */
+export interface BackupMoment extends Pair {
+  readonly nextIndex: number
+  /** The one message that is on its way. */
+  readonly waiting: { readonly move: Move & { readonly type: 'deliver' }; readonly text: string } | null
+}
+
+/** The lecture's three cases, and two logs that agree. */
+export const CASES = [
+  { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
+  { leader: [4, 6, 6, 6], follower: [4, 4, 4] },
+  { leader: [4, 6, 6, 6], follower: [4] },
+  { leader: [4, 4, 6], follower: [4, 4, 6] },
+] as const
+
+class BackupRecord extends RunRecord {
+  /** The state before each delivery. */
+  readonly moments: BackupMoment[] = []
+  now: BackupMoment
+
+  constructor(pair: Pair) {
+    super()
+    this.now = { ...pair, nextIndex: pair.leader.length + 1, waiting: null }
+  }
+
+  deliver(at: keyof Pair, text: string): void {
+    const move = { type: 'deliver', at, from: at === 'leader' ? 'follower' : 'leader' } as const
+    this.moments.push({ ...this.now, waiting: { move, text } })
+    this.begin(`${move.from} -> ${at}: ${text}`, move)
+  }
+}
+
+/** The fixed cases come first, then random logs, short ones first. */
+export function backupRuns(student: Student): (() => Promise<BackupRecord>)[] {
   const pairs = [
-    pairOf([4, 6, 6, 6], [4, 5, 5]),
-    pairOf([4, 6, 6, 6], [4, 4, 4]),
-    pairOf([4, 6, 6, 6], [4]),
-    pairOf([4, 4, 6], [4, 4, 6]),
+    ...CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
   ]
-  return pairs.map((pair) => async () => {
-    const record = new RunRecord()
-    record.begin(`The leader has ${logText(pair.leader)}, and the follower has ${logText(pair.follower)}`)
-    if (await converge(student, pair, record)) await repeatOldMessage(student, pair.leader, record)
+  return pairs.map((pair, i) => async () => {
+    const record = new BackupRecord(pair)
+    const text = `The leader has ${logText(pair.leader)}, and the follower has ${logText(pair.follower)}`
+    record.begin('A new leader is elected')
+    record.begin(text, { type: 'logs', at: 'leader', pair: i })
+    if (await converge(student, record)) await repeatOldMessage(student, record)
     return record
   })
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(student: Student, { leader, follower }: Pair, record: RunRecord): Promise<boolean> {
-  let log = follower
-  let nextIndex = leader.length + 1
+async function converge(student: Student, record: BackupRecord): Promise<boolean> {
+  const { leader, follower } = record.now
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
-    const answer = await append(student, log, messageAt(leader, nextIndex), record)
+    const { nextIndex } = record.now
+    const answer = await append(student, messageAt(leader, nextIndex), record)
     if (answer === null) return false
-    log = answer.log
     if (answer.reply.success) break
-    record.begin('follower -> leader: refused')
+    record.deliver('leader', 'refused')
     const turn = await student.turn('n1', { type: 'refusal', log: leader, nextIndex, reply: answer.reply })
     const next = record.endOf('leader', turn, 'next-index')?.nextIndex
     if (next === undefined) return false
     record.note(`leader: nextIndex ${nextIndex} becomes ${next}`)
+    record.now = { ...record.now, nextIndex: next }
     if (next < 1 || next >= nextIndex) {
       record.violate(
         'goes-back',
@@ -53,37 +84,37 @@ async function converge(student: Student, { leader, follower }: Pair, record: Ru
       )
       return false
     }
-    nextIndex = next
     if (round >= roundsMax)
       record.violate(
         'by-terms',
         `${round} refusals; with one for each term that the logs disagree on, ${roundsMax - 1} were enough`,
       )
   }
+  const log = record.now.follower
   if (!isSame(log, leader))
     record.violate('log-matching', `after a success the follower holds ${logText(log)}`)
   return isSame(log, leader)
 }
 
 /** An old message arrives once more. It agrees with the log, and must remove nothing from it. */
-async function repeatOldMessage(
-  student: Student,
-  log: readonly LogEntry[],
-  record: RunRecord,
-): Promise<void> {
-  const answer = await append(student, log, messageAt(log.slice(0, -1), 1), record)
+async function repeatOldMessage(student: Student, record: BackupRecord): Promise<void> {
+  const log = record.now.follower
+  record.note('The logs agree, but an old message is still on its way')
+  const answer = await append(student, messageAt(log.slice(0, -1), 1), record)
   if (answer === null) return
   if (!isSame(answer.log, log))
     record.violate('old-message', `it agreed with the log, and the follower now holds ${logText(answer.log)}`)
   record.isComplete = true
 }
 
-async function append(student: Student, log: readonly LogEntry[], message: AppendEntries, record: RunRecord) {
+async function append(student: Student, message: AppendEntries, record: BackupRecord) {
+  const log = record.now.follower
   const { prevIndex, prevTerm, entries } = message
-  record.begin(`leader -> follower: prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
+  record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
   const turn = await student.turn('n2', { type: 'append-entries', log, message })
   const answer = record.endOf('follower', turn, 'append-reply')
   if (answer === null) return null
+  record.now = { ...record.now, follower: answer.log }
   const { success, match = 0 } = answer.reply
   record.note(`follower: ${JSON.stringify(answer.reply)}, log ${logText(answer.log)}`)
   const agrees = prevIndex === 0 || log[prevIndex - 1]?.term === prevTerm

@@ -11,10 +11,13 @@ export type Move = { readonly at: string } & (
   | { readonly type: 'config' | 'join' }
 )
 
+/** A run of lab 4 begins with the choice of the two logs. `pair` counts the grader's cases from 0. */
+export type BoardMove = Move | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
+
 export interface Step {
   readonly text: string
-  /** Null for the start of a run, and in lab 4. */
-  readonly move: Move | null
+  /** Null for the start of a run. */
+  readonly move: BoardMove | null
   /** The replica's effects, in words. */
   readonly effects: string[]
   readonly printed: string[]
@@ -40,7 +43,7 @@ export class RunRecord {
     return this.endsGrading || this.violations.has('runs')
   }
 
-  begin(text: string, move: Move | null = null): void {
+  begin(text: string, move: BoardMove | null = null): void {
     this.steps.push({ text, move, effects: [], printed: [] })
   }
 

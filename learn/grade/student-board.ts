@@ -2,23 +2,35 @@
  * Answers the page of `catenary lab board`. The page keeps a list of moves, and each request replays them
  * from the start. So it can go back, and can try the same moves with a changed file, in any language.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { Request } from './clients.ts'
-import { type Config, NotGradable } from './contract.ts'
+import type { Config } from './contract.ts'
 import { type Grade, gradeStudent } from './grade.ts'
+import { type BackupMoment, backupRuns, CASES } from './grade-backup.ts'
 import { randomRun } from './grade-chain.ts'
 import type { LoadedStudent } from './load-student.ts'
 import { PROPERTIES } from './properties.ts'
-import type { Move, Step } from './run-record.ts'
+import type { BoardMove, RunRecord, Step } from './run-record.ts'
 import { World, type WorldNode } from './world.ts'
 
 /** The state after some moves. */
-export interface BoardState {
+export type BoardState = ChainState | BackupState
+
+export interface ChainState extends RunState {
   readonly config: Config
   readonly nodes: readonly WorldNode[]
   readonly requests: readonly Request[]
+}
+
+export interface BackupState extends RunState {
+  /** Null until the logs are chosen. */
+  readonly moment: BackupMoment | null
+}
+
+interface RunState {
   /** The start, and a step for each move up to the first one that was not possible. */
   readonly steps: readonly Step[]
-  readonly possible: readonly Move[]
+  readonly possible: readonly BoardMove[]
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
 }
 
@@ -48,15 +60,8 @@ export class StudentBoard {
   /** Starts the file as it is now. @throws {NotGradable} it cannot be shown. */
   async open(): Promise<LoadedStudent> {
     this.close()
-    const student = await this.#load()
-    if (student.lab === 4) {
-      student.close()
-      throw new NotGradable(
-        'lab 4 has no network to drive by hand; `catenary lab grade --link` draws its runs',
-      )
-    }
-    this.#student = student
-    return student
+    this.#student = await this.#load()
+    return this.#student
   }
 
   close(): void {
@@ -70,9 +75,15 @@ export class StudentBoard {
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())
+      if (type === 'random' && student.lab === 4) {
+        // The last cases have the longest logs.
+        const runs = backupRuns(student)
+        return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
+      }
       if (type === 'random')
         return (await randomRun(student, { seed: ++this.#seed, operations: RANDOM_OPERATIONS })).steps
-      if (type === 'replay' && Array.isArray(moves)) return replay(new World(student), moves)
+      if (type === 'replay' && Array.isArray(moves))
+        return student.lab === 4 ? replayBackup(student, moves) : replay(new World(student), moves)
       throw new Error('the type of a request is load, random, or replay with a list of moves')
     })
     this.#queue = answer.catch(() => {})
@@ -84,17 +95,33 @@ async function replay(world: World, moves: readonly unknown[]): Promise<BoardSta
   const { record, nodes, clients } = world
   await world.start()
   for (const move of moves) if (!(await world.repeat(move))) break
-  const violations = [...record.violations].map(([id, { detail, steps }]) => ({
-    text: PROPERTIES[id].text,
-    detail,
-    step: steps.length - 1,
-  }))
   return {
     config: world.config,
     nodes,
     requests: clients.requests,
     steps: record.steps,
     possible: world.possible,
-    violations,
+    violations: violationsOf(record),
   }
 }
+
+/** Lab 4 has one message on its way at a time. So the first move decides the run, and the others follow it. */
+async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): Promise<BackupState> {
+  const runs = backupRuns(student)
+  const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
+  if (record === undefined) throw new Error('lab 4 has no cases')
+  const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))
+  const steps = end < 0 ? record.steps : record.steps.slice(0, end)
+  const violations = violationsOf(record).filter(({ step }) => step < steps.length)
+  const choices = CASES.map((_, pair) => ({ type: 'logs', at: 'leader', pair }) as const)
+  if (steps.length === 1) return { steps, violations, moment: null, possible: choices }
+  const moment = record.moments[steps.length - 2] ?? record.now
+  return { steps, violations, moment, possible: moment.waiting === null ? [] : [moment.waiting.move] }
+}
+
+const violationsOf = ({ violations }: RunRecord): RunState['violations'] =>
+  [...violations].map(([id, { detail, steps }]) => ({
+    text: PROPERTIES[id].text,
+    detail,
+    step: steps.length - 1,
+  }))

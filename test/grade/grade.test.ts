@@ -57,7 +57,7 @@ test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] a
     const found = await grade(solution(lab, name), seeds)
     expect([violated(found), found.points]).toEqual([ids, points])
     const board = new StudentBoard(async () => inProcess(solution(lab, name)))
-    for (const { text, detail, steps } of lab === 4 ? [] : violatedIn(found)) {
+    for (const { text, detail, steps } of violatedIn(found)) {
       expect(steps.length).toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
       const { violations } = (await board.answer({ type: 'replay', moves })) as BoardState

@@ -2,12 +2,16 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { loadStudent } from '../../learn/grade/load-student.ts'
 import { StudentBoard } from '../../learn/grade/student-board.ts'
 import { openLab } from '../../learn/page/serve/open-lab.ts'
 import { startBrowser } from '../checker-page/browser.ts'
 import { handIn, PATIENCE_MS, solved } from '../grade/students.ts'
 import { coordinatorStatus, fakeProcess, requestMetrics, serverStatus } from './fake-cluster.ts'
+
+// A module of a student runs in a program that exists only in the build.
+const { loadStudent }: typeof import('../../learn/grade/load-student.ts') = await import(
+  fileURLToPath(new URL('../../dist/learn/grade/load-student.js', import.meta.url))
+)
 
 const PAGE = fileURLToPath(new URL('../../dist/page/', import.meta.url))
 
@@ -90,8 +94,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
   }
 })
 
-test('a student delivers messages by hand, sees a stale read, corrects the file, and sees it pass', async () => {
-  const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
+async function openBoard(file: string) {
   const board = new StudentBoard(() => loadStudent(file, PATIENCE_MS), 2)
   const lab = await openLab({
     port: 0,
@@ -104,6 +107,12 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   await page.goto(lab.url)
   const box = (name: string) => page.getByRole('region', { name: `replica ${name}` })
   const press = (name: string) => page.getByRole('button', { name }).click()
+  return { lab, page, box, press }
+}
+
+test('a student delivers messages by hand, sees a stale read, corrects the file, and sees it pass', async () => {
+  const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
+  const { lab, page, box, press } = await openBoard(file)
   await page.getByText('55 of 100 points').waitFor()
   await box('n1').getByRole('button', { name: 'put x' }).click()
   await press('Deliver from n1')
@@ -125,4 +134,36 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   await page.getByText('violated no property').waitFor()
   const foreign = await fetch(`${lab.url}student`, { method: 'POST', body: '{"type":"load"}' })
   expect(foreign.status, 'a form of another site cannot start the file').toBe(403)
+})
+
+/** Its leader goes back by one entry at a time, and its follower obeys old messages. */
+const LAB_4 = `export const lab: number = 4
+export const nextIndexAfter = (log, nextIndex) => nextIndex - 1
+export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
+  console.log('asked for', prevIndex)
+  console.log('I have', log.length)
+  const success = prevIndex === 0 || log[prevIndex - 1]?.term === prevTerm
+  return { log: success ? [...log.slice(0, prevIndex), ...entries] : log, reply: { success } }
+}`
+
+test('lab 4 is on the board, with every line of console.log beside the step that printed it', async () => {
+  const { page, box, press } = await openBoard(handIn('backup.ts', LAB_4))
+  await press('the follower has 4 5 5')
+  await press('Deliver from the leader')
+  await press('Deliver from the follower')
+  await box('leader').getByText('nextIndex 4').waitFor()
+  expect(await box('follower').locator('.is-dirty').allTextContents()).toEqual(['2: term 5', '3: term 5'])
+  const printed = 'follower prints: asked for 4\nfollower prints: I have 3'
+  expect(await page.locator('td code').allTextContents()).toEqual(['', printed, '', ''])
+  for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowRight')
+  await box('follower').getByText('4: term 6').waitFor()
+  await press('Next')
+  await page.getByText('Step 9 violates “An old message removes nothing').waitFor()
+  await press('Random run')
+  await page.getByText('Step 1 of').waitFor()
+})
+
+test('a file with an error of syntax gets no points, although the compiler writes a script for it', async () => {
+  const { page } = await openBoard(handIn('backup.ts', LAB_4.slice(0, -1)))
+  expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
 })

@@ -37,7 +37,7 @@ async function gradeFile(args: InferredOptionTypes<typeof options & typeof fileP
   else say(gradeText(grade))
   if (grade.passed) return
   process.exitCode = 1
-  if (!json && grade.lab !== 4) note(`To go through the runs step by step: catenary lab board ${file}`)
+  if (!json) note(`To go through the runs step by step: catenary lab board ${file}`)
   const [first] = violatedIn(grade)
   if (link && first !== undefined) {
     const { encodeTrace } = await import('../../../learn/page/stage/trace.ts')

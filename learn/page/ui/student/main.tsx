@@ -2,8 +2,9 @@
 import { render } from 'preact'
 import { requestText } from '../../../grade/clients.ts'
 import type { Grade } from '../../../grade/grade.ts'
-import type { BoardState } from '../../../grade/student-board.ts'
+import type { BoardState, ChainState } from '../../../grade/student-board.ts'
 import '../style/base.css'
+import { BackupBoxes } from './backup-boxes.tsx'
 import { ReplicaBox } from './replica-box.tsx'
 import { Session } from './session.ts'
 import './student.css'
@@ -98,6 +99,32 @@ function Run({ state }: { readonly state: BoardState }) {
           Random run
         </button>
       </p>
+      {'nodes' in state ? (
+        <Chain state={state} />
+      ) : (
+        <BackupBoxes state={state} make={(move) => session.make(move)} />
+      )}
+      <div role="status">
+        {state.violations.length === 0 && (
+          <p class="judged passed">This run has violated no property so far.</p>
+        )}
+        {state.violations.map(({ text, detail, step }) => (
+          <p key={text} class="judged failed">
+            <b>
+              Step {step} violates “{text}”:
+            </b>{' '}
+            {detail}
+          </p>
+        ))}
+      </div>
+      <Steps steps={state.steps} />
+    </>
+  )
+}
+
+function Chain({ state }: { readonly state: ChainState }) {
+  return (
+    <>
       <p class="hint">
         Send a request with a button in a box. A message waits below its receiver until you click it, or until
         Next delivers it.
@@ -120,20 +147,6 @@ function Run({ state }: { readonly state: BoardState }) {
           )
         })}
       </ul>
-      <div role="status">
-        {state.violations.length === 0 && (
-          <p class="judged passed">This run has violated no property so far.</p>
-        )}
-        {state.violations.map(({ text, detail, step }) => (
-          <p key={text} class="judged failed">
-            <b>
-              Step {step} violates “{text}”:
-            </b>{' '}
-            {detail}
-          </p>
-        ))}
-      </div>
-      <Steps steps={state.steps} />
     </>
   )
 }

@@ -1,12 +1,12 @@
 /** One of the student's replicas: what it holds, what can be done to it, and what is on its way to it. */
-import type { Move } from '../../../grade/run-record.ts'
-import type { BoardState } from '../../../grade/student-board.ts'
+import type { BoardMove } from '../../../grade/run-record.ts'
+import type { ChainState } from '../../../grade/student-board.ts'
 import type { WorldNode } from '../../../grade/world.ts'
 
 interface Props {
   readonly node: WorldNode
-  readonly state: BoardState
-  readonly make: (move: Move) => void
+  readonly state: ChainState
+  readonly make: (move: BoardMove) => void
 }
 
 const MESSAGES_MAX = 12
@@ -59,7 +59,7 @@ export function ReplicaBox({ node, state, make }: Props) {
   )
 }
 
-function labelOf(move: Move): string | null {
+function labelOf(move: BoardMove): string | null {
   if (move.type === 'crash') return move.losesSent ? 'Crash and lose its messages' : 'Crash'
   return 'key' in move ? `${move.type} ${move.key}` : null
 }

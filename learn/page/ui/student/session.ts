@@ -1,6 +1,6 @@
 /** The run on the student's board. `catenary lab board` executes its moves. */
 import type { Grade } from '../../../grade/grade.ts'
-import type { Move, Step } from '../../../grade/run-record.ts'
+import type { BoardMove, Step } from '../../../grade/run-record.ts'
 import type { BoardAnswers, BoardState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
@@ -9,7 +9,7 @@ export class Session {
   grade: Grade | null = null
   state: BoardState | null = null
   /** All moves of the run, including those after the step that is shown. */
-  moves: readonly Move[] = []
+  moves: readonly BoardMove[] = []
   notice: string | null = null
   isLoading = false
   isPlaying = false
@@ -27,7 +27,7 @@ export class Session {
   }
 
   /** The next move of the run. After its end, that is something that is still on its way. */
-  get upcoming(): Move | undefined {
+  get upcoming(): BoardMove | undefined {
     return (
       this.moves[this.at] ?? this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
     )
@@ -56,7 +56,7 @@ export class Session {
   }
 
   /** Makes a move by hand. It replaces the rest of the run. */
-  make(move: Move): void {
+  make(move: BoardMove): void {
     this.#inTurn(() => this.#show([...this.moves.slice(0, this.at), move]))
   }
 
@@ -98,18 +98,18 @@ export class Session {
     })
   }
 
-  async #show(moves: readonly Move[], step = moves.length): Promise<void> {
+  async #show(moves: readonly BoardMove[], step = moves.length): Promise<void> {
     this.state = await ask('replay', moves.slice(0, step))
     this.moves = this.at < step ? moves.slice(0, this.at) : moves
     if (this.at < step) this.notice = `Step ${this.at + 1} is no longer possible, so the run ends before it.`
   }
 }
 
-const movesOf = (steps: readonly Step[]): Move[] => steps.flatMap(({ move }) => move ?? [])
+const movesOf = (steps: readonly Step[]): BoardMove[] => steps.flatMap(({ move }) => move ?? [])
 
 async function ask<Type extends keyof BoardAnswers>(
   type: Type,
-  moves: readonly Move[] = [],
+  moves: readonly BoardMove[] = [],
 ): Promise<BoardAnswers[Type]> {
   const body = JSON.stringify({ type, moves })
   const response = await fetch('/student', {
