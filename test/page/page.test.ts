@@ -120,7 +120,7 @@ describe('controls', () => {
     expect(await page.evaluate(NAMELESS)).toEqual([])
     await press(page, 'Start')
     await page.waitForSelector('[data-node=n5]')
-    expect(await page.locator('.mutant').textContent()).toMatch(/^Rule left out: /)
+    expect(await page.locator('.mutant').textContent()).toMatch(/^Deliberate bug: .* dirty value/)
     expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(820)
     await ready(page)
     for (let i = 1; i <= 6; i++) await act(page, { ...put(String(i)), client: `client-${i}` })

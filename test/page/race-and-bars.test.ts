@@ -37,7 +37,7 @@ test('a race plays to its next stop, and its address follows the sliders and the
   ])
   await goTo('15/healthy?protocols=craq,raft')
   await shows(page, 'your own conditions')
-  await page.getByRole('button', { name: 'last', exact: true }).click()
+  await page.getByRole('button', { name: 'last replica', exact: true }).click()
   await page.locator('[data-role=dead]').nth(1).waitFor()
   await page.getByRole('button', { name: 'stop 1' }).click()
   await page.getByRole('slider', { name: 'Replicas' }).press('ArrowRight')

@@ -1,6 +1,8 @@
 import { BROKEN_RULES, type RuleName } from '../../../sim/broken/rules.ts'
 
 interface Demonstration {
+  /** What the code does without the rule. */
+  readonly bug: string
   /** Advice to the visitor on how to see what goes wrong without the rule. */
   readonly tryThis: string
   /** The section of a paper, or of docs/ARCHITECTURE.md, that states the rule. */
@@ -13,48 +15,58 @@ interface Demonstration {
  */
 const DEMONSTRATIONS = {
   'no-lease-check': {
+    bug: 'a server answers reads after its lease has ended',
     tryThis: 'Write x, isolate n2, wait until it is removed, write x again, then read x at n2.',
     paper: 'ARCHITECTURE §5',
   },
   'tail-without-lease': {
+    bug: 'the tail answers version queries after its lease has ended',
     tryThis:
       'Write x. Cut the tail off from the coordinators and from the middle, and write again. At the moment when the tail is removed, cut the head off from those, too. Then read at the middle, and after that at the head.',
     paper: 'ARCHITECTURE §5',
   },
   'dirty-reads': {
+    bug: 'a server answers with its dirty value',
     tryThis:
       'Write x twice; hold the second append on its way to the tail. Read in the middle, then at the tail.',
     paper: 'CRAQ §2.3',
   },
   'old-clean-value': {
+    bug: 'a server answers with its old clean value',
     tryThis: 'Write x twice; hold the second ack on its way to the head. Read at the tail, then at the head.',
     paper: 'CRAQ §2.3',
   },
   'no-fence': {
+    bug: 'a server obeys messages of an older epoch',
     tryThis:
       'Write, hold the ack on its way to the head, crash the tail, and deliver the ack after the reconfiguration.',
     paper: 'ARCHITECTURE §4',
   },
   'ack-before-durable': {
+    bug: 'a write is acknowledged before it is on the disks',
     tryThis:
       'With a slow disk: write, and cut the power of everything as soon as the client has its answer. Restart all, and read.',
     paper: 'ARCHITECTURE §3',
   },
   'no-handoff': {
+    bug: 'a new member serves before it has all the data',
     tryThis:
       'With two members and a spare: crash one. When the spare has caught up, cut the link to it, write, and read at the newcomer once it is the tail.',
     paper: 'CRAQ §4.1',
   },
   'writes-after-giving-up': {
+    bug: 'a chain takes writes in slots that it has given up',
     tryThis:
       'With two chains: write x, slow the link to its head, and move its slot. Write x as soon as the head has given the slot up, and read it after the move.',
     paper: 'ARCHITECTURE §3.4',
   },
   'votes-twice': {
+    bug: 'a coordinator votes twice in one term',
     tryThis: 'Crash the leader, and slow the links between the other two: both will become candidates.',
     paper: 'Raft §5.2',
   },
   'longest-log': {
+    bug: 'a coordinator votes for the longest log',
     tryThis:
       'Cut the leader off while clients still write to it, pause it, wait for another leader, crash that one, and let the old one come back.',
     paper: 'Raft §5.4.1',

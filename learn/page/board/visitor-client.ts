@@ -175,7 +175,9 @@ export class VisitorClient {
         timer.cancel()
         this.#waiting.delete(call)
         if (message?.type === 'read-reply') this.#answered(id, asked.input, message.result)
-        else if (message?.type === 'failed') this.#close(id, 'failed', message.failure.message, 'fail')
+        // The early chapters have one chain, and do not introduce its name.
+        else if (message?.type === 'failed')
+          this.#close(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
         else this.#close(id, 'failed', `no answer from ${at}`, 'fail')
       },
     })

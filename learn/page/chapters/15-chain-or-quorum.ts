@@ -34,7 +34,7 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): B
         has('n1', '2 dirty, 1 clean'),
       ),
       stop(
-        `In CRAQ and in this store, the head answers. The acknowledgement needs ${servers - 1} more messages to reach it.`,
+        `In CRAQ and in this store, the head answers. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
         'n1 n1>client-1',
         has('n1', '2 clean'),
         op('put x=2', 'open'),

@@ -236,5 +236,11 @@ export function signOn(layout: Layout, from: string, to: string): Point {
   const curve = curveOf(layout, from, to)
   const { x, y } = pointOn(curve, 0.5)
   if (curve.from.x === curve.to.x) return { x: x + (curve.from.y < curve.to.y ? -28 : 28) * layout.scale, y }
-  return { x, y: y + (curve.from.x < curve.to.x ? 15 : -15) * layout.scale }
+  return { x, y: y + (curve.from.x < curve.to.x ? 18 : -18) * layout.scale }
+}
+
+/** The cross of a cut link. On the way to a coordinator, it stays clear of the arcs between servers. */
+export function crossOn(layout: Layout, from: string, to: string): Point {
+  const pull = (name: string) => (layout.boxes.get(name)?.row === 0 ? 0.32 : 0)
+  return pointOn(curveOf(layout, from, to), 0.5 - pull(from) + pull(to))
 }

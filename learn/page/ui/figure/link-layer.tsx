@@ -1,7 +1,7 @@
 import type { LinkFaultView } from '../../board/view.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
 import { memo } from '../parts/memo.tsx'
-import { curveOf, type Layout, pathText, pointOn, signOn } from './geometry.ts'
+import { crossOn, curveOf, type Layout, pathText, signOn } from './geometry.ts'
 
 interface LinkLayerProps {
   readonly layout: Layout
@@ -45,7 +45,7 @@ const isWayBack = ({ from, to, cut }: LinkFaultView, faults: readonly LinkFaultV
 
 function Fault({ fault, layout }: { readonly fault: LinkFaultView; readonly layout: Layout }) {
   const curve = curveOf(layout, fault.from, fault.to)
-  const { x, y } = pointOn(curve, 0.5)
+  const { x, y } = crossOn(layout, fault.from, fault.to)
   const sign = signOn(layout, fault.from, fault.to)
   return (
     <g class={fault.cut ? 'fault-cut' : 'fault-slow'}>
@@ -58,7 +58,7 @@ function Fault({ fault, layout }: { readonly fault: LinkFaultView; readonly layo
         />
       ) : (
         <text x={sign.x} y={sign.y + 4} text-anchor="middle">
-          ×{fault.slow}
+          {layout.brief ? 'slow' : `×${fault.slow}`}
         </text>
       )}
     </g>

@@ -65,9 +65,9 @@ export function MessageDot({
       }}
     >
       <g transform={`scale(${scale})`}>
-        <circle class="reach" r="13" />
+        <circle class="reach" r={lookedAt ? 10 : 13} />
         <path class="shape" d={PLANE_SHAPES[plane]} />
-        {held !== null && <path class="bars" d="M-2 -3V3M2 -3V3" />}
+        {held !== null && held !== 'connecting' && <path class="bars" d="M-2 -3V3M2 -3V3" />}
       </g>
       {!routine && (
         <text class="label" text-anchor="middle">

@@ -5,6 +5,7 @@ import { around, arrange, type Dot, type Place, type Rect, type Side, type Size,
 import {
   areNeighbours,
   type Curve,
+  crossOn,
   curveOf,
   dotOn,
   type Layout,
@@ -60,7 +61,7 @@ function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Dra
     counts.set(way, count + 1)
     const curve = curveOf(layout, from, to)
     const along = areNeighbours(layout, from, to)
-    const beside = held === null ? 0 : Math.min(count, BESIDE_MAX - 1) * BESIDE
+    const beside = held === null ? 0 : Math.min(count, BESIDE_MAX - 1) * BESIDE * layout.scale
     const gap = Math.abs(curve.to.x - curve.from.x) - 2 * EDGE
     const characters = along
       ? Math.floor((gap - SIZE.halo) / (SIZE.character * layout.scale))
@@ -102,18 +103,15 @@ interface Held {
   said: string
 }
 
-function paint(
-  held: Held | undefined,
-  at: Point,
-  { behind, label, lineHeight }: Place & { readonly lineHeight: number },
-): void {
+function paint(held: Held | undefined, at: Point, { behind, label }: Place, { brief, scale }: Layout): void {
   if (held === undefined) return
   const { group } = held
   group.setAttribute('transform', `translate(${at.x} ${at.y})`)
   const said = `${behind} ${label?.x} ${label?.y}`
   if (said === held.said) return
   held.said = said
-  const several = behind !== null && behind > 0
+  // A story speaks of one message, and a count of those behind it would only raise questions.
+  const several = !brief && behind !== null && behind > 0
   group.classList.toggle('behind', behind === null)
   group.classList.toggle('several', several)
   const text = group.querySelector('.label')
@@ -121,7 +119,7 @@ function paint(
   text.classList.toggle('nowhere', label === null)
   const more = text.querySelector('.more')
   if (more !== null) more.textContent = several ? `+${behind}` : ''
-  const up = several && text.childElementCount > 1 ? lineHeight / 2 : 0
+  const up = several && text.childElementCount > 1 ? (SIZE.line * scale) / 2 : 0
   if (label !== null) text.setAttribute('transform', `translate(${label.x} ${label.y - up})`)
 }
 
@@ -151,16 +149,18 @@ export function MessageLayer({ messages, hidden, look, faults, layout }: Message
     (nowMs) => {
       const dots = drawn.map((each): Dot => {
         const { message, way, curve, aside, sides, between } = each
-        const { x, y } = dotOn(curve, still ? STILL : progress(message, nowMs), layout.scale)
-        const label = (several: boolean) => sizeOf(each, several, layout.scale)
+        const { x, y } = dotOn(
+          curve,
+          still && message.held !== 'cut' ? STILL : progress(message, nowMs),
+          layout.scale,
+        )
+        const label = (several: boolean) => sizeOf(each, several && !layout.brief, layout.scale)
         const isChosen = message === chosen?.message
         return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
       })
-      const lineHeight = SIZE.line * layout.scale
       for (const [i, place] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
         const dot = dots[i]
-        if (dot !== undefined)
-          paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, { ...place, lineHeight })
+        if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, place, layout)
       }
     },
     [drawn, obstacles, still, chosen?.message],
@@ -227,7 +227,11 @@ const obstaclesOf = (layout: Layout, faults: readonly LinkFaultView[]): readonly
     top: y,
     bottom: y + height,
   })),
-  ...faults.map(({ from, to }) =>
-    around(signOn(layout, from, to), FAULT_SIGN.width * layout.scale, FAULT_SIGN.height * layout.scale),
+  ...faults.map(({ from, to, cut }) =>
+    around(
+      (cut ? crossOn : signOn)(layout, from, to),
+      FAULT_SIGN[cut ? 'height' : 'width'] * layout.scale,
+      FAULT_SIGN.height * layout.scale,
+    ),
   ),
 ]

@@ -197,6 +197,7 @@ export const ServerCard = memo(({ server, chain, namesChain, epoch, at }: Server
         {replica !== null && replica.epoch > 0 && (
           <span
             class={stale ? 'epoch stale' : 'epoch'}
+            data-newest={epoch}
             title={stale ? `the chain is at epoch ${epoch}` : 'epoch of its configuration'}
           >
             e{replica.epoch}

@@ -106,8 +106,8 @@ export const TopBar = memo(({ state, names, mutant, hasLive }: TopBarProps) => {
         </button>
       )}
       {mutant !== null && (
-        <p class="mutant" title={`${mutantText(mutant).rule}\n${mutantText(mutant).tryThis}`}>
-          Rule left out: {mutantText(mutant).rule}
+        <p class="mutant" title={mutantText(mutant).tryThis}>
+          Deliberate bug: {mutantText(mutant).bug}
         </p>
       )}
       <span class="spring" />

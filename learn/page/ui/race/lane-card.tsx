@@ -92,7 +92,8 @@ function roleOf({ lane, nowMs }: Moment, replica: number): string {
   if (members[0] === replica) return first
   if (first === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
-  return slowness > 1 && indexOfPlace(slow, conditions) === replica ? 'slow' : ''
+  if (slowness > 1 && indexOfPlace(slow, conditions) === replica) return 'slow'
+  return conditions.replicas > 3 ? '' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
 }
 
 /** The box fills up with the replica's work of the last second. */

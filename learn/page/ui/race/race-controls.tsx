@@ -6,8 +6,8 @@ import type { RacePlayer } from './race-player.ts'
 
 const PLACE_TEXTS: Readonly<Record<Place, string>> = {
   first: 'head or leader',
-  second: 'second',
-  last: 'last',
+  second: 'second replica',
+  last: 'last replica',
 }
 
 interface ControlsProps {
@@ -21,19 +21,21 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
       {SLIDERS.map(({ name, label, unit, ...range }) => (
         <div key={name}>
           <span>
-            {label}{' '}
-            <b>
-              {conditions[name]}
-              {unit}
-            </b>{' '}
-            {name === 'slowness' && (
+            {name === 'slowness' ? (
               <Select
                 name="the slow replica"
                 value={conditions.slow}
-                options={PLACES}
+                options={PLACES.map((place) => [place, PLACE_TEXTS[place]] as const)}
                 onChange={(slow) => player.change({ slow })}
               />
-            )}
+            ) : (
+              label
+            )}{' '}
+            <b>
+              {name === 'slowness' && conditions.slowness === 1
+                ? 'is not slow'
+                : `${conditions[name]}${unit}`}
+            </b>
           </span>
           <input
             type="range"
@@ -46,7 +48,7 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
       ))}
     </div>
     <fieldset aria-label="crash">
-      Crash now
+      Crash now:
       {PLACES.map((place) => (
         <button
           key={place}

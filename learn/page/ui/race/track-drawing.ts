@@ -14,7 +14,9 @@ export interface Sheet {
 }
 
 /** Edges of the boxes, as shares of the picture's height. race.css places the boxes there. */
-const [REPLICA_TOP, REPLICA_BOTTOM, CLIENT_TOP] = [0.2, 0.56, 0.84]
+const [REPLICA_TOP, REPLICA_BOTTOM, CLIENT_TOP] = [0.17, 0.45, 0.84]
+/** The messages of clients end this far below a replica, so that they do not cover its role. */
+const ROLE_EM = 1.65
 /** The range of the chart, whose scale is logarithmic. */
 const [FASTEST_MS, SLOWEST_MS] = [12, 4000]
 const GRID = [
@@ -50,11 +52,18 @@ export function drawMessages(sheet: Sheet, { record, conditions, protocol }: Lan
 }
 
 /** Returns an arc between two replicas, or else a line. */
-function wayOf({ width, height }: Sheet, { from, to }: Pick<Flight, 'from' | 'to'>, replicas: number): Curve {
+function wayOf(
+  { width, height, em }: Sheet,
+  { from, to }: Pick<Flight, 'from' | 'to'>,
+  replicas: number,
+): Curve {
   const isArc = from < replicas && to < replicas
   const pointOf = (index: number): Point =>
     index < replicas
-      ? { x: (width * (index + 0.5)) / replicas, y: height * (isArc ? REPLICA_TOP : REPLICA_BOTTOM) }
+      ? {
+          x: (width * (index + 0.5)) / replicas,
+          y: isArc ? height * REPLICA_TOP : height * REPLICA_BOTTOM + ROLE_EM * em,
+        }
       : { x: (width * (index - replicas + 0.5)) / 2, y: height * CLIENT_TOP }
   const [a, b] = [pointOf(from), pointOf(to)]
   const lift = isArc ? height * REPLICA_TOP * (0.3 + (1.3 * Math.abs(from - to)) / (replicas - 1)) : 0
