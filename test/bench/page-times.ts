@@ -1,25 +1,46 @@
 /**
  * Measures the page without a graphics card: its size, the time until it can be used, and the time from an
  * arrow key until the next stop is drawn. Run it on an idle machine: `npm run bench:page`.
+ * Arguments choose some of its parts: `start`, `races`, `forwards`, `backwards`.
  */
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { gzipSync } from 'node:zlib'
-import type { Page } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
+import { addressOf, slidesOf } from '../../learn/page/chapters/place.ts'
+import { RACES } from '../../learn/page/race/races.ts'
 import { openAt, PAGE, withBrowser } from './built-page.ts'
 
 const DRAWN = 'new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))'
 
-/** Does something, and returns the time until another sentence is drawn. */
-const timeOf = (action: string) => `(async () => {
-  const sentence = () => document.querySelector('.sentence')?.textContent
-  const [before, start] = [sentence(), performance.now()]
-  ${action}
+/** A reader stays at least this long on a slide before a key leads from it to a run on the board. */
+const READING_MS = 1000
+
+const SHOWN = `(async () => {
   do await ${DRAWN}
-  while (sentence() === before || window.catenary.runner.loading)
-  return performance.now() - start
+  while (window.catenary.runner.loading || document.querySelector('[aria-busy=true]') !== null)
 })()`
+
+/** Presses a real key. The time includes its wait for a busy page, and ends when the whole stop is drawn. */
+async function timeOf(page: Page, key: string): Promise<number> {
+  await page.evaluate(`void (window.took = new Promise((resolve) => addEventListener('keydown',
+    ({ timeStamp }) => ${SHOWN}.then(() => resolve(performance.now() - timeStamp)), { once: true })))`)
+  await page.keyboard.press(key)
+  return page.evaluate('window.took')
+}
+
+const open = (page: Page, address: string) =>
+  page.evaluate(
+    `dispatchEvent(new HashChangeEvent('hashchange', { newURL: 'file:///#${address}' })); ${SHOWN}`,
+  )
+
+async function lecture(browser: Browser): Promise<Page> {
+  const page = await openAt(browser, '1')
+  await page.keyboard.press('f')
+  await page.evaluate(SHOWN)
+  return page
+}
 
 /** The processor time of the page's process so far. Other work on the machine changes it little. */
 async function processorMs(page: Page): Promise<number> {
@@ -36,10 +57,8 @@ function report(what: string, timesMs: readonly number[]): void {
   )
 }
 
-console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}`)
-console.log(`compressed (goal 450 KB): ${Math.round(gzipSync(readFileSync(PAGE)).length / 1000)} KB`)
-await withBrowser(async (browser) => {
-  for (const address of ['', '7', '7/old-clean/4', '10/handoff']) {
+async function start(browser: Browser): Promise<void> {
+  for (const address of ['', '7', '7/old-clean/4', '10/handoff', '15/writes/2']) {
     const timesMs: number[] = []
     const workMs: number[] = []
     for (let i = 0; i < 5; i++) {
@@ -51,19 +70,52 @@ await withBrowser(async (browser) => {
     report(`usable at #${address} (goal 1500 ms)`, timesMs)
     report('  processor time, all threads', workMs)
   }
-  const page = await openAt(browser, '1/answer')
-  await page.keyboard.press('f')
-  const [openingMs, stopsMs]: [number[], number[]] = [[], []]
-  for (const { number, scenarios } of CHAPTERS)
-    for (const scenario of scenarios) {
-      if (scenario.kind !== 'board') continue
-      await page.evaluate(timeOf(`location.hash = '${number}'`))
-      openingMs.push(await page.evaluate(timeOf(`location.hash = '${number}/${scenario.id}'`)))
-      for (const key of ['ArrowRight', 'ArrowLeft']) {
-        const press = `document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '${key}', bubbles: true }))`
-        for (let i = 1; i < scenario.stops.length; i++) stopsMs.push(await page.evaluate(timeOf(press)))
-      }
-    }
-  report('from stop to stop (goal 200 ms)', stopsMs)
-  report('opening a run that was not recorded ahead', openingMs)
+}
+
+/** Opens each race in a new page, and goes to its last stop without any pause. */
+async function races(browser: Browser): Promise<void> {
+  const timesMs: number[] = []
+  for (const { id, stops } of RACES) {
+    const page = await lecture(browser)
+    await open(page, `15/${id}`)
+    for (const _ of stops.slice(1)) timesMs.push(await timeOf(page, 'ArrowRight'))
+    await page.getByText(stops.at(-1)?.text ?? '').waitFor()
+    await page.close()
+  }
+  report('to a stop of a race that was just opened (goal 200 ms)', timesMs)
+}
+
+/** Goes through the whole guide with one key. */
+async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<void> {
+  const places = CHAPTERS.flatMap((chapter) =>
+    slidesOf(chapter).map((slide) => ({ chapter, slide, stop: 99 })),
+  )
+  if (key === 'ArrowLeft') places.reverse()
+  const page = await lecture(browser)
+  const [withinMs, turningMs]: [number[], number[]] = [[], []]
+  for (const [i, place] of places.entries()) {
+    if (typeof place.slide === 'object' && place.slide.kind === 'board') await page.waitForTimeout(READING_MS)
+    if (i === 0) await open(page, addressOf(place))
+    else turningMs.push(await timeOf(page, key))
+    const { id, stops } = await page.evaluate<{ id: string; stops: number }>(`({
+      id: window.catenary.state.quiz ?? window.catenary.state.scenario.id,
+      stops: Number(document.querySelector('.stops .hint')?.textContent.split(' of ')[1] ?? 1),
+    })`)
+    if (id !== (typeof place.slide === 'string' ? place.slide : place.slide.id))
+      throw new Error(`the key has led to ${id} instead of ${addressOf(place)}`)
+    for (let stop = 1; stop < stops; stop++) withinMs.push(await timeOf(page, key))
+  }
+  await page.close()
+  report(`${key} within a slide (goal 200 ms)`, withinMs)
+  report(`${key} to another slide (goal 200 ms)`, turningMs)
+}
+
+console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}`)
+console.log(`compressed (goal 450 KB): ${Math.round(gzipSync(readFileSync(PAGE)).length / 1000)} KB`)
+const isWanted = (part: string) => process.argv.length === 2 || process.argv.includes(part)
+await withBrowser(async (browser) => {
+  if (isWanted('start')) await start(browser)
+  if (isWanted('races')) await races(browser)
+  if (isWanted('forwards')) await walk(browser, 'ArrowRight')
+  if (isWanted('backwards')) await walk(browser, 'ArrowLeft')
 })

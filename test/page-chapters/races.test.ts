@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { changesOf, withChanges } from '../../learn/page/race/changes.ts'
 import {
   type Conditions,
@@ -9,7 +9,8 @@ import {
 } from '../../learn/page/race/conditions.ts'
 import { Lane } from '../../learn/page/race/lane.ts'
 import { RACES } from '../../learn/page/race/races.ts'
-import { busyAt, figuresAt, membersAt } from '../../learn/page/race/record.ts'
+import { figuresAt } from '../../learn/page/race/record.ts'
+import { encodeStills } from '../../learn/page/race/stills.ts'
 import { check } from '../../sim/checker/check.ts'
 import { operationsOf } from '../../sim/client/history.ts'
 
@@ -20,7 +21,9 @@ async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RAC
 }
 
 /** The figures that the reader can see of one protocol at a stop. */
-function sightOf({ record, conditions }: Lane, nowMs: number) {
+function sightOf(lane: Lane, nowMs: number) {
+  const { record, conditions } = lane
+  const { figures, members, busy, flying } = lane.sightAt(nowMs)
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
   const isRecent = (kind: Request['kind']) => (request: Request) =>
@@ -30,17 +33,13 @@ function sightOf({ record, conditions }: Lane, nowMs: number) {
     return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
   }
   return {
-    ...figuresAt(record, nowMs),
+    ...figures,
     conditions,
-    members: membersAt(record, nowMs),
+    members,
     reads: served('read'),
     writes: served('write'),
-    busy: Array.from({ length: replicas }, (_, replica) =>
-      Object.values(busyAt(record, { replica, nowMs })).reduce((a, b) => a + b),
-    ),
-    flying: record.flights
-      .filter(({ sentMs, arrivesMs }) => sentMs <= nowMs && nowMs < arrivesMs)
-      .map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
+    busy: busy.map(({ read, write, other }) => read + write + other),
+    flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
     valuesTo: [
       ...new Set(
         record.flights
@@ -152,18 +151,30 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
 }
 
-describe.each(RACES)('$title', ({ id, conditions, stops }) => {
-  test.each(conditions.protocols)('%s does what each stop says, and is linearizable', async (protocol) => {
-    const lane = await run(protocol, conditions)
-    const claims = Object.entries(CLAIMS[id] ?? {})
-    expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
-    for (const [i, { atMs, text }] of stops.entries())
-      for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
-        if (names.split(' ').includes(protocol)) expect(sightOf(lane, atMs), text).toMatchObject(claim)
-    const operations = operationsOf(lane.cluster.history.events)
-    expect(check(operations, { model: 'key-value' }).judgement).toBe('linearizable')
-  })
-})
+test.each(RACES)(
+  '$title: each protocol is linearizable, and does what the stops and stills say',
+  async (race) => {
+    const { id, conditions, stops } = race
+    const lanes: Lane[] = []
+    for (const protocol of conditions.protocols) {
+      const lane = await run(protocol, conditions)
+      lanes.push(lane)
+      const claims = Object.entries(CLAIMS[id] ?? {})
+      expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
+      for (const [i, { atMs, text }] of stops.entries())
+        for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
+          if (names.split(' ').includes(protocol))
+            expect(sightOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
+      const operations = operationsOf(lane.cluster.history.events)
+      expect(check(operations, { model: 'key-value' }).judgement).toBe('linearizable')
+    }
+    const advice = 'If the cores have changed, renew the stills: npx vitest run page-chapters/races -u'
+    await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
+      `../../learn/page/race/stills/${id}.jsonl`,
+      advice,
+    )
+  },
+)
 
 test('a slow leader makes Raft slow, too', async () => {
   const { record } = await run('raft', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)

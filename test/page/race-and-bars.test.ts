@@ -62,3 +62,18 @@ test('a race fits a hall, with type of 24 px at 1920 x 1080, and the width of a 
       && [...document.querySelectorAll('.race *')].every((each) => parseFloat(getComputedStyle(each).fontSize) >= ${typePx})`)
   }
 })
+
+test('the last stop of a race is there before its clusters have run, and they then show the same', async () => {
+  const page = await goTo('15')
+  await shows(page, 'Choose an answer')
+  // No timer fires within this script, so no cluster can run.
+  const still = await page.evaluate(`(async () => {
+    dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#15/tail-dies/3', location).href }))
+    for (let i = 0; i < 20; i++) await null
+    return document.querySelector('.lanes[aria-busy=false]')?.textContent
+  })()`)
+  await page.getByRole('slider', { name: 'time' }).fill('4999')
+  await recorded(page)
+  await page.getByRole('button', { name: 'stop 3' }).click()
+  expect(await page.locator('.lanes').textContent()).toBe(still)
+})

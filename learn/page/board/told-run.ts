@@ -47,6 +47,7 @@ export async function recordRun(
     while (board.view.atMs === found.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
       if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
+      await breathe?.()
     }
     found.push({ ...stop, atMs: board.view.atMs })
     eventsMs.add(board.view.atMs)

@@ -24,7 +24,17 @@ import {
   replicasAtA,
   requestsOf,
 } from './conditions.ts'
-import type { LaneRecord, Purpose } from './record.ts'
+import {
+  busyAt,
+  clientAt,
+  figuresAt,
+  type LaneRecord,
+  membersAt,
+  type Purpose,
+  type ShownLane,
+  type Sight,
+  type Traffic,
+} from './record.ts'
 
 const STEP_MS = 50
 /** No request gives up during a race. */
@@ -33,7 +43,7 @@ const TIMEOUT_MS = 60_000
 const WINDOW = 24
 
 /** One protocol in a race: a simulated cluster of real servers and clients, and the record of its run. */
-export class Lane {
+export class Lane implements ShownLane {
   readonly protocol: ProtocolName
   readonly conditions: Conditions
   readonly cluster: SimCluster
@@ -78,6 +88,21 @@ export class Lane {
       record.lineups.push({ atMs, members: cluster.members().map(({ name }) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
       yield await this.#pass()
+    }
+  }
+
+  trafficAt(nowMs: number): Traffic {
+    const flying = this.record.flights.filter(({ sentMs, arrivesMs }) => sentMs <= nowMs && nowMs < arrivesMs)
+    return { members: membersAt(this.record, nowMs), flying }
+  }
+
+  sightAt(nowMs: number): Sight {
+    const { record, conditions } = this
+    return {
+      ...this.trafficAt(nowMs),
+      figures: figuresAt(record, nowMs),
+      busy: Array.from({ length: conditions.replicas }, (_, replica) => busyAt(record, { replica, nowMs })),
+      clients: [0, 1].map((client) => clientAt(record, { client, nowMs })),
     }
   }
 

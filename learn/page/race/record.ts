@@ -1,5 +1,5 @@
 /** The record of one protocol's run, and the figures that follow from it at any moment. */
-import type { Request } from './conditions.ts'
+import type { Conditions, ProtocolName, Request } from './conditions.ts'
 
 /** The purpose of a message: a client's read, a value that is written, or the rest of the protocol. */
 export const PURPOSES = ['read', 'write', 'other'] as const
@@ -54,7 +54,33 @@ export interface Figures {
   readonly messagesPerAnswer: number | null
 }
 
+/** The part of a lane's picture that is drawn in every frame. */
+export interface Traffic {
+  readonly members: readonly number[]
+  readonly flying: readonly Flight[]
+}
+
+/** Everything that a lane shows at one moment, except its chart. */
+export interface Sight extends Traffic {
+  readonly figures: Figures
+  readonly busy: readonly Readonly<Record<Purpose, number>>[]
+  /** The newest answer of each client. Null: it has not asked yet. */
+  readonly clients: readonly ({ readonly kind: Request['kind']; readonly tookMs: number } | 'waits' | null)[]
+}
+
+/** A lane as the page draws it: one that runs, or a still of one. */
+export interface ShownLane {
+  readonly protocol: ProtocolName
+  readonly conditions: Conditions
+  readonly recordedMs: number
+  readonly record: Pick<LaneRecord, 'answers'>
+  trafficAt(nowMs: number): Traffic
+  sightAt(nowMs: number): Sight
+}
+
 const BUSY_WINDOW_MS = 1000
+/** A client whose last answer is older than this is shown as waiting. */
+const SILENCE_MS = 600
 
 export function figuresAt({ requests, answers, flights }: LaneRecord, nowMs: number): Figures {
   const given = answers.filter(({ atMs }) => atMs <= nowMs)
@@ -105,3 +131,14 @@ export function busyAt(record: LaneRecord, at: { replica: number; nowMs: number 
 
 export const membersAt = ({ lineups }: LaneRecord, nowMs: number): readonly number[] =>
   lineups.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
+
+export function clientAt(
+  { answers, requests }: LaneRecord,
+  { client, nowMs }: { client: number; nowMs: number },
+): Sight['clients'][number] {
+  const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
+  const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
+  const last = given.at(-1)
+  if (asked.length > given.length && (last === undefined || nowMs - last.atMs > SILENCE_MS)) return 'waits'
+  return last === undefined ? null : { kind: last.request.kind, tookMs: Math.round(last.tookMs) }
+}

@@ -20,7 +20,7 @@ interface StopBarProps {
 /** More stops than these get a slider instead of a button each. */
 const NUMBERED_MAX = 8
 /** A reader who only leafs through the slides causes no recording. */
-const PREPARE_AFTER_MS = 400
+const PREPARE_AFTER_MS = 150
 
 const nameOf = ({ chapter, slide }: Place): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : titleOf(slide)
@@ -47,7 +47,8 @@ export function StopBar({
     if (to >= 0 && to < count) onGo?.(to)
     else if (slide !== null) void openPlace(page, slide)
   }
-  usePrepared(isLast ? after?.slide : undefined)
+  usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
+  usePrepared(at <= (count - 1) / 2 && !playing ? before?.slide : undefined)
   useLayoutEffect(() => {
     page.player = { turn, toggle: onPlay ?? null }
     return () => {
@@ -91,7 +92,7 @@ export function StopBar({
   )
 }
 
-/** Records the next run while the reader looks at the end of this slide. */
+/** Records a neighbouring run while the reader is in the half of this slide that is nearer to it. */
 function usePrepared(next: Slide | undefined): void {
   const { runner } = usePage()
   useEffect(() => {

@@ -1,18 +1,17 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import { indexOfPlace, PROTOCOLS, replicasAtA } from '../../race/conditions.ts'
-import type { Lane } from '../../race/lane.ts'
-import { busyAt, type Figures, type Latency, membersAt, PURPOSES } from '../../race/record.ts'
+import { type Figures, type Latency, PURPOSES, type ShownLane, type Sight } from '../../race/record.ts'
 import { usePainter } from '../run/page.ts'
 import { drawAnswers, drawMessages } from './track-drawing.ts'
 import { useSheet } from './use-sheet.ts'
 
 interface Moment {
-  readonly lane: Lane
+  readonly lane: ShownLane
+  readonly sight: Sight
   readonly nowMs: number
 }
 
 interface LaneCardProps extends Moment {
-  readonly figures: Figures
   /** The figures of all protocols in the race. */
   readonly field: readonly Figures[]
   readonly isLookedAt: boolean
@@ -30,12 +29,10 @@ const TWO_SITES: Columns = [
 ]
 /** Times count as equal if they differ by less than this factor, or by less than so many ms. */
 const [TIE_FACTOR, TIE_MS] = [1.15, 7]
-/** A client whose last answer is older than this is shown as waiting. */
-const SILENCE_MS = 600
 
 /** One protocol: its replicas and clients, every answer so far, and the figures. */
 export function LaneCard(props: LaneCardProps) {
-  const { lane, nowMs, isLookedAt } = props
+  const { lane, nowMs, sight, isLookedAt } = props
   const { conditions } = lane
   const { title } = PROTOCOLS[lane.protocol]
   const [messages, answers] = [useSheet(), useSheet()]
@@ -64,13 +61,13 @@ export function LaneCard(props: LaneCardProps) {
           </span>
         )}
         <div class="lane-replicas">
-          {Array.from({ length: conditions.replicas }, (_, replica) => (
-            <ReplicaBox key={replica} lane={lane} nowMs={nowMs} replica={replica} />
+          {sight.busy.map((busy, replica) => (
+            <ReplicaBox key={replica} {...{ lane, nowMs, sight, replica, busy }} />
           ))}
         </div>
         <div class="lane-clients">
-          <ClientBox lane={lane} nowMs={nowMs} client={0} />
-          <ClientBox lane={lane} nowMs={nowMs} client={1} />
+          <ClientBox name="A" last={sight.clients[0] ?? null} />
+          <ClientBox name="B" last={sight.clients[1] ?? null} />
         </div>
         <canvas ref={messages.canvas} role="img" aria-label="messages on their way" />
       </div>
@@ -82,11 +79,10 @@ export function LaneCard(props: LaneCardProps) {
   )
 }
 
-function roleOf({ lane, nowMs }: Moment, replica: number): string {
-  const { conditions, record } = lane
+function roleOf({ lane, nowMs, sight: { members } }: Moment, replica: number): string {
+  const { conditions } = lane
   const { crash, slow, slowness } = conditions
   const { first } = PROTOCOLS[lane.protocol]
-  const members = membersAt(record, nowMs)
   if (crash !== null && crash.atMs <= nowMs && indexOfPlace(crash.place, conditions) === replica)
     return 'dead'
   if (members[0] === replica) return first
@@ -97,10 +93,10 @@ function roleOf({ lane, nowMs }: Moment, replica: number): string {
 }
 
 /** The box fills up with the replica's work of the last second. */
-function ReplicaBox({ lane, nowMs, replica }: Moment & { readonly replica: number }) {
-  const { conditions, record } = lane
-  const role = roleOf({ lane, nowMs }, replica)
-  const busy = busyAt(record, { replica, nowMs })
+function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: Sight['busy'][number] }) {
+  const { lane, replica, busy } = props
+  const { conditions } = lane
+  const role = roleOf(props, replica)
   const percent = (share: number) => `${Math.round(100 * share)}%`
   const total = busy.read + busy.write + busy.other
   const isSlow = conditions.slowness > 1 && indexOfPlace(conditions.slow, conditions) === replica
@@ -130,22 +126,17 @@ function ReplicaBox({ lane, nowMs, replica }: Moment & { readonly replica: numbe
   )
 }
 
-function ClientBox({ lane, nowMs, client }: Moment & { readonly client: number }) {
-  const { answers, requests } = lane.record
-  const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
-  const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
-  const last = given.at(-1)
-  const waits = asked.length > given.length && (last === undefined || nowMs - last.atMs > SILENCE_MS)
-  const name = client === 0 ? 'A' : 'B'
-  if (waits || last === undefined) return <span>{waits ? `${name} waits` : `client ${name}`}</span>
+function ClientBox({ name, last }: { readonly name: string; readonly last: Sight['clients'][number] }) {
+  if (last === null) return <span>client {name}</span>
+  if (last === 'waits') return <span>{name} waits</span>
   return (
-    <span data-purpose={last.request.kind} title={`The newest answer that client ${name} has got`}>
-      {last.request.kind} <b>{Math.round(last.tookMs)}</b> ms
+    <span data-purpose={last.kind} title={`The newest answer that client ${name} has got`}>
+      {last.kind} <b>{last.tookMs}</b> ms
     </span>
   )
 }
 
-function FigureTable({ lane, figures, field }: LaneCardProps) {
+function FigureTable({ lane, sight: { figures }, field }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
   const cell = (kind: 'read' | 'write', column: keyof Latency) => {
     const ms = figures[kind][column]

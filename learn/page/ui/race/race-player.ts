@@ -4,13 +4,21 @@ import { changesOf, withChanges } from '../../race/changes.ts'
 import { type Conditions, LOAD_FROM_MS, lengthMsOf, type Place, RACE_MS } from '../../race/conditions.ts'
 import { Lane } from '../../race/lane.ts'
 import { ownStops, type RaceStop } from '../../race/races.ts'
+import type { ShownLane } from '../../race/record.ts'
+import { decodeStills } from '../../race/stills.ts'
 import type { Clock, Page } from '../run/page.ts'
 import type { Painter } from '../run/runner.ts'
+
+const STILLS = import.meta.glob<string>('../../race/stills/*', {
+  query: '?raw',
+  import: 'default',
+  eager: true,
+})
 
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /** Real time for which the clusters run before the browser may draw again, while playing and otherwise. */
-const SLICE_MS = { playing: 4, waiting: 30 }
+const SLICE_MS = { playing: 4, waiting: 15 }
 /** A frame that came late is not made up for. */
 const FRAME_MAX_MS = 100
 /** Messages move in every frame. Numbers change less often, so that they can be read. */
@@ -23,7 +31,7 @@ const NUMBERS_EVERY_MS = 160
 export class RacePlayer implements Clock {
   conditions: Conditions
   /** After a change of the conditions, the old lanes are shown until the new ones have caught up. */
-  lanes: readonly Lane[] = []
+  lanes: readonly ShownLane[] = []
   playing = false
   speed = 1
   #wantedMs = 0
@@ -33,12 +41,14 @@ export class RacePlayer implements Clock {
   #numbersDueMs = 0
   readonly #page: Page
   readonly #scenario: RaceScenario
+  readonly #stills: readonly ShownLane[]
   readonly #redraw: () => void
   readonly #painters = new Set<Painter>()
 
   constructor(page: Page, scenario: RaceScenario, redraw: () => void) {
     this.#page = page
     this.#scenario = scenario
+    this.#stills = decodeStills(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
     this.#redraw = redraw
     this.conditions = scenario.conditions
   }
@@ -61,6 +71,15 @@ export class RacePlayer implements Clock {
   /** Whether the record has not yet reached the moment that the visitor wants to see. */
   get isBehind(): boolean {
     return this.#next.some(({ recordedMs }) => recordedMs < this.#wantedMs)
+  }
+
+  /** Whether the visitor has to wait for the record. A still can stand in for it, but cannot be played. */
+  get isWaiting(): boolean {
+    return this.isBehind && (this.playing || this.#still.length === 0)
+  }
+
+  get #still(): readonly ShownLane[] {
+    return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
   get isChanged(): boolean {
@@ -174,6 +193,7 @@ export class RacePlayer implements Clock {
     const [changes, picture] = [this.#changes ?? '', this.stop]
     if (state.scenario !== this.#scenario) return
     if (!this.isBehind) this.lanes = this.#next
+    else if (this.#still.length > 0) this.lanes = this.#still
     if (changes !== state.changes || picture !== state.picture) this.#page.set({ changes, picture })
     this.#numbersDueMs = performance.now() + NUMBERS_EVERY_MS
     this.#redraw()

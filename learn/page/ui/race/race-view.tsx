@@ -1,7 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { RaceScenario } from '../../chapters/chapter.ts'
 import { LOAD_FROM_MS, lengthMsOf, MACHINES } from '../../race/conditions.ts'
-import { figuresAt } from '../../race/record.ts'
 import { StopBar } from '../guide/stop-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { ClockContext, usePage } from '../run/page.ts'
@@ -22,9 +21,9 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
   const [, again] = useState(0)
   const [player] = useState(() => new RacePlayer(page, scenario, () => again((count) => count + 1)))
   useLayoutEffect(() => player.open(), [player])
-  const { lanes, nowMs, stops, stop, isAtStop, isBehind } = player
-  const rows = lanes.map((lane) => ({ lane, figures: figuresAt(lane.record, nowMs) }))
-  const field = rows.map(({ figures }) => figures)
+  const { lanes, nowMs, stops, stop, isAtStop, isWaiting } = player
+  const rows = lanes.map((lane) => ({ lane, sight: lane.sightAt(nowMs) }))
+  const field = rows.map(({ sight }) => sight.figures)
   const look = isAtStop ? (stops[stop]?.look ?? []) : []
   return (
     <div class="race">
@@ -43,7 +42,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
         )}
       </StopBar>
       <ClockContext.Provider value={player}>
-        <div class="lanes" aria-busy={isBehind}>
+        <div class="lanes" aria-busy={isWaiting}>
           {rows.map((row) => (
             <LaneCard
               key={row.lane.protocol}
@@ -56,7 +55,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
       </ClockContext.Provider>
       <div class="race-time">
         <span class="race-legend">
-          {isBehind && !player.playing
+          {isWaiting && !player.playing
             ? 'The clusters are still running up to this moment. The results will follow.'
             : 'A replica’s box shows how busy it is. Each mark in a chart is an answer.'}
         </span>

@@ -1,7 +1,6 @@
 /** Draws what moves in a race: the messages between the boxes, and the answers over time. */
 import { lengthMsOf, PROTOCOLS } from '../../race/conditions.ts'
-import type { Lane } from '../../race/lane.ts'
-import { type Flight, membersAt, type Purpose } from '../../race/record.ts'
+import type { Flight, Purpose, ShownLane } from '../../race/record.ts'
 import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
 
 /** A canvas. Sizes are in the pixels of the style sheet. */
@@ -25,9 +24,10 @@ const GRID = [
   [2000, '2 s'],
 ] as const
 
-export function drawMessages(sheet: Sheet, { record, conditions, protocol }: Lane, nowMs: number): void {
+export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void {
   const { pen, colours, em } = sheet
-  const members = membersAt(record, nowMs)
+  const { conditions, protocol } = lane
+  const { members, flying } = lane.trafficAt(nowMs)
   const isChain = PROTOCOLS[protocol].first === 'head'
   const trace = ({ from, bend, to }: Curve) => {
     pen.beginPath()
@@ -41,9 +41,7 @@ export function drawMessages(sheet: Sheet, { record, conditions, protocol }: Lan
   for (const [i, to] of members.slice(1).entries())
     trace(wayOf(sheet, { from: members[isChain ? i : 0] ?? 0, to }, conditions.replicas))
   pen.lineWidth = em / 24
-  for (const flight of record.flights) {
-    if (flight.sentMs > nowMs) break
-    if (flight.arrivesMs <= nowMs) continue
+  for (const flight of flying) {
     const way = wayOf(sheet, flight, conditions.replicas)
     const t = (nowMs - flight.sentMs) / (flight.arrivesMs - flight.sentMs)
     trace(way)
@@ -85,7 +83,7 @@ function mark({ pen, colours }: Sheet, { x, y }: Point, purpose: Purpose, radius
  */
 export function drawAnswers(
   sheet: Sheet,
-  { record, conditions }: Lane,
+  { record, conditions }: ShownLane,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
   const { pen, width, height, colours, em } = sheet

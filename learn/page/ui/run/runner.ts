@@ -13,6 +13,8 @@ const CHUNK_MS = 25
 const FRAME_MAX_MS = 100
 /** At this speed, the eye can follow a message. */
 const TOLD_SPEED = 0.05
+/** The story that is shown, and one on each side of it. */
+const RECORDED_MAX = 3
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
@@ -53,8 +55,10 @@ export class Runner {
   #script: TimedAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #loads = 0
-  #prepared: { readonly plot: Plot; readonly run: Promise<ToldRun | null> } | null = null
+  /** The stories that were shown or prepared last, oldest first. */
+  readonly #recorded = new Map<Plot, Promise<ToldRun>>()
   #advancing = false
+  #breathedMs = 0
   #lastFrame = 0
   #shown: unknown = null
   readonly #listeners = new Set<() => void>()
@@ -119,22 +123,34 @@ export class Runner {
 
   /** Records a story in the background, so that it is ready when the reader turns to it. */
   prepare(plot: Plot): void {
-    // If the recording fails, `loadTold` tries again and reports the reason.
-    if (this.#prepared?.plot !== plot)
-      this.#prepared = { plot, run: recordRun(plot, breathe).catch(() => null) }
+    // If the recording fails, `loadTold` reports the reason.
+    this.#record(plot).catch(() => {})
+  }
+
+  #record(plot: Plot): Promise<ToldRun> {
+    const run = this.#recorded.get(plot) ?? recordRun(plot, this.#breatheInBackground)
+    this.#recorded.delete(plot)
+    this.#recorded.set(plot, run)
+    for (const old of [...this.#recorded.keys()].slice(0, -RECORDED_MAX)) this.#recorded.delete(old)
+    return run
+  }
+
+  /** A recording lets the page answer keys, unless the reader is waiting for it. */
+  readonly #breatheInBackground = async (): Promise<void> => {
+    if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
+    await breathe()
+    this.#breathedMs = performance.now()
   }
 
   /** Records a story, and shows one of its stops. */
   loadTold(plot: Plot, stop: number): Promise<void> {
     return this.#load(async () => {
-      const prepared = this.#prepared?.plot === plot ? this.#prepared.run : null
-      this.#prepared = null
-      await breathe()
-      this.told = (await prepared) ?? (await recordRun(plot))
+      if (!this.#recorded.has(plot)) await breathe()
+      this.told = await this.#record(plot)
       this.board = this.told.board
       this.#script = plot.actions.filter(({ atMs }) => atMs > this.history.spanMs)
       this.speed = TOLD_SPEED
-      this.#seek(this.board, this.told.stops[stop]?.atMs ?? Infinity)
+      this.#seek(this.board, (this.told.stops[stop] ?? this.told.stops.at(-1))?.atMs ?? 0)
     })
   }
 
@@ -231,6 +247,7 @@ export class Runner {
         this.nowMs = Math.max(atMs, this.history.spanMs)
       }
       this.told = null
+      this.#recorded.clear()
       this.error = board.act(action)
     })
   }

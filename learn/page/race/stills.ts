@@ -1,0 +1,49 @@
+/**
+ * A race takes seconds to compute, and a key must reach a stop at once. So the page brings along a still of
+ * each stop, and shows it until its own clusters get there. The folder stills/ has a file for each race, with
+ * a line for each lane. test/page-chapters/races.test.ts writes them, and fails if the cores disagree.
+ */
+import type { RaceScenario } from '../chapters/chapter.ts'
+import { type ProtocolName, requestsOf } from './conditions.ts'
+import type { Lane } from './lane.ts'
+import type { ShownLane, Sight } from './record.ts'
+
+interface Line {
+  readonly protocol: ProtocolName
+  /** One for each stop. */
+  readonly sights: readonly Sight[]
+  /** The time of each request in whole ms, for the chart. Null: it got no answer. */
+  readonly timesMs: readonly (number | null)[]
+}
+
+export function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
+  const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
+  const lines = lanes.map((lane): Line => {
+    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, Math.round(tookMs)]))
+    return {
+      protocol: lane.protocol,
+      sights: stops.map(({ atMs }) => lane.sightAt(atMs)),
+      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
+    }
+  })
+  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
+}
+
+/** Returns a lane for each protocol at each stop. `recordedMs` is the time of its stop. */
+export function decodeStills({ conditions, stops }: RaceScenario, text: string): ShownLane[] {
+  const requests = requestsOf(conditions)
+  return (text.match(/.+/g) ?? []).flatMap((line) => {
+    const { protocol, sights, timesMs } = JSON.parse(line) as Line
+    const answers = requests
+      .flatMap((request, i) => {
+        const tookMs = timesMs[i] ?? null
+        return tookMs === null ? [] : [{ request, tookMs, atMs: request.atMs + tookMs }]
+      })
+      .sort((a, b) => a.atMs - b.atMs)
+    return sights.map((sight, i) => ({
+      ...{ protocol, conditions, record: { answers }, recordedMs: stops[i]?.atMs ?? -1 },
+      trafficAt: () => sight,
+      sightAt: () => sight,
+    }))
+  })
+}
