@@ -12,6 +12,8 @@ import { ServerCard } from './server-card.tsx'
 import { typeScale } from './type-scale.ts'
 
 const USUAL: Taller = () => 0
+/** A server's card of this width has room for the word "epoch". */
+const WIDE = 175
 const NOWHERE: Place = { x: 0, y: 0, width: 0, height: 0 }
 
 const joined = (all: readonly { readonly name: string }[]): string => all.map(({ name }) => name).join(' ')
@@ -92,6 +94,7 @@ export function Figure({
               key={each.name}
               server={each}
               chain={configOf(each.name)?.chain ?? chain}
+              isWide={brief && at(each.name).width >= WIDE * scale}
               namesChain={shown.length > 1}
               epoch={configOf(each.name)?.epoch ?? 0}
               at={at(each.name)}

@@ -151,7 +151,7 @@ export function MessageLayer({ messages, hidden, look, faults, layout }: Message
         const { message, way, curve, aside, sides, between } = each
         const { x, y } = dotOn(
           curve,
-          still && message.held !== 'cut' ? STILL : progress(message, nowMs),
+          still && message.held === null ? STILL : progress(message, nowMs),
           layout.scale,
         )
         const label = (several: boolean) => sizeOf(each, several && !layout.brief, layout.scale)

@@ -176,10 +176,11 @@ interface ServerCardProps {
   readonly namesChain: boolean
   /** The epoch of the committed configuration, to tell who believes in an older one. */
   readonly epoch: number
+  readonly isWide: boolean
   readonly at: Place
 }
 
-export const ServerCard = memo(({ server, chain, namesChain, epoch, at }: ServerCardProps) => {
+export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }: ServerCardProps) => {
   const { Name, More } = useContext(CardPartsContext)
   const replica = server.replicas.find((each) => each.chain === chain) ?? null
   const stale = replica !== null && replica.epoch > 0 && replica.epoch < epoch
@@ -197,10 +198,9 @@ export const ServerCard = memo(({ server, chain, namesChain, epoch, at }: Server
         {replica !== null && replica.epoch > 0 && (
           <span
             class={stale ? 'epoch stale' : 'epoch'}
-            data-newest={epoch}
             title={stale ? `the chain is at epoch ${epoch}` : 'epoch of its configuration'}
           >
-            e{replica.epoch}
+            {`${isWide ? 'epoch ' : 'e'}${replica.epoch}`}
           </span>
         )}
       </header>
