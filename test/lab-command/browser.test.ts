@@ -66,6 +66,9 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
     await page.addInitScript(WATCH_FOR_DOUBT)
     // The address as somebody would type it, without what follows the port.
     await page.goto(`http://127.0.0.1:${lab.port}/`)
+    await page.waitForFunction("performance.getEntriesByName('interactive').length > 0")
+    expect.soft(await page.evaluate('window.catenary.state.route.type')).toBe('live')
+    await page.goto(lab.url)
     await page.getByRole('region', { name: 'server n2, middle' }).waitFor()
     await page.getByRole('region', { name: 'coordinator-1, leader' }).waitFor()
     await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()

@@ -73,8 +73,13 @@ export function pagesFromDisk() {
     },
     /** The one page of all tests that need no other: as a visitor who goes on from where he is. */
     goTo: async (hash: string): Promise<Page> => {
-      visited ??= await openAnew({})
-      await visited.page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
+      visited ??= await openAnew({ hash: '#1' })
+      await visited.page.evaluate(`new Promise((resolve) => {
+        history.replaceState(null, '', '#elsewhere')
+        addEventListener('hashchange', () => resolve(), { once: true })
+        location.hash = ${JSON.stringify(hash)}
+      })`)
+      await ready(visited.page)
       return visited.page
     },
   }

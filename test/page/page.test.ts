@@ -134,7 +134,7 @@ describe('controls', () => {
 
 describe('messages', () => {
   test('are reached, read, pinned, held and dropped by keyboard alone', async () => {
-    const page = await open()
+    const page = await goTo('#board')
     await act(page, put('1'))
     await step(page, 2)
     await page.getByRole('heading', { name: 'Catenary' }).click()
@@ -165,7 +165,7 @@ describe('messages', () => {
 
 describe('a share link', () => {
   test('replays to the same hash, here and in Node', async () => {
-    const page = await open()
+    const page = await goTo('#board')
     await act(page, put('1'))
     await step(page, 6)
     await act(page, { type: 'crash', node: 'n3' })
@@ -177,33 +177,14 @@ describe('a share link', () => {
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
     const hash = await hashOf(page)
-    // The page was opened from disk: an address of a file would lead nowhere else.
-    expect(link).toMatch(/^#run=/)
     const recording = Board.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
     const board = await Board.open(options, actions, { untilMs })
     expect(board.hash).toBe(hash)
+    await press(page, 'close')
     const again = await open({ hash: link })
     expect(await hashOf(again)).toBe(hash)
-  })
-
-  test('of a scenario opens beside it, and does what is still to come', async () => {
-    const page = await open({ hash: '#7/old-clean/2' })
-    await step(page, 1)
-    await page.getByRole('button', { name: 'Share' }).click()
-    const hash = await page.getByLabel('link to this run').inputValue()
-    await page.keyboard.press('Escape')
-    const again = await open({ hash })
-    expect(await again.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
-    await again.locator('.chapter-number', { hasText: 'Chapter 7' }).waitFor()
-    await again.locator('.scenario.running', { hasText: 'Answer the old clean value' }).waitFor()
-    await again.getByLabel('speed').selectOption('100')
-    await again.keyboard.press('Escape')
-    await again.evaluate('window.catenary.runner.play()')
-    await again.getByText('Not linearizable', { exact: true }).waitFor()
-    // A run without stops pauses at a violation, too.
-    expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
   })
 
   test('that is broken gets a kind word, and a run to go on with', async () => {

@@ -74,6 +74,6 @@ test('the last stop of a race is there before its clusters have run, and they th
   })()`)
   await page.getByRole('slider', { name: 'time' }).fill('4999')
   await recorded(page)
-  await page.getByRole('button', { name: 'stop 3' }).click()
+  await page.keyboard.press('PageDown')
   expect(await page.locator('.lanes').textContent()).toBe(still)
 })

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
 import { addressOf, slidesOf } from '../../learn/page/chapters/place.ts'
+import { flawsAt, SCREENS } from './flaws.ts'
 import { pagesFromDisk } from './open-page.ts'
 
 const { open } = pagesFromDisk()
@@ -10,51 +11,9 @@ const ADDRESSES = CHAPTERS.flatMap((chapter) =>
   slidesOf(chapter).map((slide) => addressOf({ chapter, slide, stop: 0 })),
 )
 
-/** Returns what is wrong with the picture that is shown. */
-const FLAWS = `({ textPx, lecture }) => {
-  const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => box(each).width > 0)
-  const box = (each) => each.getBoundingClientRect()
-  const meet = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
-  const { scrollWidth, scrollHeight } = document.documentElement
-  const flaws = []
-  if (scrollWidth > innerWidth) flaws.push('the page is too wide: ' + scrollWidth)
-  if (lecture && scrollHeight > innerHeight) flaws.push('the page is too high: ' + scrollHeight)
-  for (const each of all(':is(.figure, .scene, .lanes, .stop-bar, .verdict, .quiz) :not(.sr)')) {
-    const hasText = [...each.childNodes].some((node) => node.nodeType === Node.TEXT_NODE && node.data.trim())
-    if (hasText && parseFloat(getComputedStyle(each).fontSize) < textPx) flaws.push('too small: ' + each.textContent)
-  }
-  for (const each of all('.card, .keys, .version b, .waits, .operation .what, .operation .answer'))
-    if (each.scrollWidth > each.clientWidth + 1 || each.scrollHeight > each.clientHeight + 4) flaws.push('cut off: ' + each.textContent)
-  const parts = all('.card, .stop-bar, .time-bar, .verdict, .stage-labels li')
-  for (const [i, each] of parts.entries())
-    if (parts.slice(i + 1).some((other) => meet(box(each), box(other)))) flaws.push('covered: ' + each.textContent)
-  return flaws
-}`
-
-/** Opens a slide, and goes through its stops. */
-const WALK = `async (address, screen) => {
-  const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))
-  dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#' + address, location).href }))
-  const flaws = []
-  for (let stop = 1; ; stop++) {
-    do await frame()
-    while (window.catenary.runner.loading || document.querySelector('[aria-busy=true]') !== null)
-    flaws.push(...(${FLAWS})(screen).map((flaw) => address + '/' + stop + ': ' + flaw))
-    const next = document.querySelector('.next')
-    if (next.disabled || next.textContent.includes(':')) return flaws
-    next.click()
-  }
-}`
-
-test.each([
-  { width: 1920, height: 1080, textPx: 24, lecture: true },
-  { width: 1280, height: 720, textPx: 16, lecture: true },
-  { width: 390, height: 844, textPx: 10, lecture: false },
-])('at $width x $height, nothing is too small, cut off, covered or beyond the edge', async (screen) => {
-  const page = await open({ ...screen, hash: '#1' })
-  if (screen.lecture) await page.keyboard.press('f')
-  const flaws: string[] = []
-  for (const address of ADDRESSES)
-    flaws.push(...(await page.evaluate<string[]>(`(${WALK})('${address}', ${JSON.stringify(screen)})`)))
-  expect(flaws).toEqual([])
-})
+test.each(SCREENS)(
+  'at $width x $height, nothing is too small, cut off, covered or beyond the edge',
+  async (screen) => {
+    expect(await flawsAt(await open({ hash: '#1' }), ADDRESSES, screen)).toEqual([])
+  },
+)

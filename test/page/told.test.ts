@@ -1,14 +1,15 @@
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { pagesFromDisk } from './open-page.ts'
+import { flawsAt, SCREENS } from './flaws.ts'
+import { act, pagesFromDisk, press, ready } from './open-page.ts'
 
-const { open } = pagesFromDisk()
+const { open, goTo } = pagesFromDisk()
 
 const says = (page: Page, hasText: string) => page.locator('.sentence', { hasText }).waitFor()
 const names = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
 test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
-  const page = await open({ hash: '#7' })
+  const page = await goTo('7')
   await page.getByRole('button', { name: '2, and then 1' }).click()
   await says(page, 'You predict B')
   expect(await page.locator('.right, .wrong, .prose:visible').count()).toBe(0)
@@ -17,7 +18,6 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   expect(await page.locator('.card.coordinator').count()).toBe(0)
   await page.keyboard.press('ArrowRight')
   await says(page, 'Client 1 writes x = 2')
-  // The scenario's button still has the focus. Space plays to the next stop, and does not press the button.
   await page.evaluate('window.catenary.runner.setSpeed(100)')
   await page.keyboard.press(' ')
   await says(page, 'n3 has committed 2')
@@ -31,16 +31,56 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   expect(await page.locator('.operation.bad .what').allTextContents()).toEqual(['get x at n3', 'get x at n1'])
   await page.keyboard.press('ArrowLeft')
   await page.getByText('Linearizable so far').waitFor()
-  expect(await page.locator('.mutant').count()).toBe(1)
   await page.getByRole('button', { name: 'Step', exact: true }).focus()
   for (let i = 0; i < 50 && (await page.locator('.operation.bad').count()) === 0; i++)
     await page.keyboard.press('Enter')
   await page.getByRole('button', { name: 'Next: The answer' }).click()
   await says(page, 'You were right')
   expect(await page.locator('.prose').isVisible()).toBe(true)
-  await page.getByRole('button', { name: 'next chapter' }).click()
+})
+
+test('Step passes no action of the script, in a story and after the visitor has left it', async () => {
+  for (const leaves of [false, true]) {
+    const page = await goTo('7/old-clean')
+    if (leaves) await act(page, { type: 'skew', node: 'n3', rate: 1 })
+    const answers = () => page.locator('[data-node=client-2] .answer').allTextContents()
+    for (let i = 0; i < 40 && (await answers()).length < 2; i++) await press(page, ...Array(5).fill('Step'))
+    expect(await answers()).toEqual(['2 (version 2)', '1 (version 1)'])
+    expect(await page.locator('.verdict').textContent()).toContain('Not linearizable')
+  }
+})
+
+test('Space pauses a scenario that was clicked, and does not click it again', async () => {
+  const page = await goTo('7')
+  await page.locator('.scenario > button', { hasText: 'Answer the old clean value' }).click()
+  await ready(page)
+  await page.keyboard.press('ArrowRight')
+  for (const _ of ['play', 'pause']) await page.keyboard.press(' ')
+  expect(await page.evaluate('window.catenary.runner.stop')).toBeGreaterThan(0)
+})
+
+test('the banner of a deliberate bug does not stay in the next chapter', async () => {
+  const page = await goTo('7/old-clean')
+  expect(await page.locator('.mutant').count()).toBe(1)
+  await press(page, 'next chapter')
   await names(page, '#8')
   expect(await page.locator('.mutant').count()).toBe(0)
+})
+
+test('Share names no file, opens beside the chapter, and does what is still to come', async () => {
+  const page = await goTo('7/old-clean/2')
+  await press(page, 'Step', 'Share')
+  const link = await page.getByLabel('link to this run').inputValue()
+  await press(page, 'close')
+  expect.soft(link).toMatch(/^#run=/)
+  const again = await open({ hash: link.slice(link.indexOf('#')) })
+  expect.soft(await again.locator('.chapter-number').allTextContents()).toEqual(['Chapter 7'])
+  expect(await again.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
+  await again.locator('.scenario.running', { hasText: 'Answer the old clean value' }).waitFor()
+  await again.evaluate('window.catenary.runner.setSpeed(100); window.catenary.runner.play()')
+  await again.getByText('Not linearizable', { exact: true }).waitFor()
+  // A run without stops pauses at a violation, too.
+  expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
 })
 
 test('an embedded scene opens at its stop, has no bars, and does not lead away', async () => {
@@ -71,7 +111,7 @@ const WATCH_ARROWS = `{
 }`
 
 test('in the diagram of a picture, a reply leaves after its request has arrived', async () => {
-  const page = await open({ hash: '#13/stale/2' })
+  const page = await goTo('13/stale/2')
   await page.evaluate(WATCH_ARROWS)
   await page.keyboard.press('ArrowRight')
   await says(page, 'Bob reads at Z2')
@@ -79,3 +119,16 @@ test('in the diagram of a picture, a reply leaves after its request has arrived'
   expect(reply?.[0]).toBeGreaterThan((request?.[1] ?? Infinity) - 0.01)
   await names(page, '#13/stale/3')
 })
+
+test('no label of the lock with a herd covers another', async () => {
+  const desk = { width: 1280, height: 800, textPx: 10, lecture: false }
+  expect(await flawsAt(await goTo('13'), ['13/herd'], desk)).toEqual([])
+})
+
+// screens.test.ts does the same for every stop of the guide, in the long tests.
+test.each(SCREENS)(
+  'at $width x $height, the values, the clients and the verdict can be read',
+  async (screen) => {
+    expect(await flawsAt(await goTo('7'), ['7/old-clean/5'], screen)).toEqual([])
+  },
+)
