@@ -33,6 +33,7 @@ test('catenary lab grade --json: properties, points, and what the code printed a
   expect([status, points, pointsMax, properties.length]).toEqual([1, 0, 100, 8])
   expect(properties[0].steps).toMatchObject([
     { printed: [] },
+    { move: { type: 'logs' }, printed: [] },
     { printed: ['follower prints: length 3', 'follower prints: { ok: false }'] },
     { printed: ['leader prints: I give up'] },
   ])
