@@ -56,16 +56,16 @@ export const CHAIN_OR_QUORUM: Chapter = {
     'A chain passes a write from one member to the next. In a quorum, such as Raft, a leader sends it to all members at once.',
   file: '15-chain-or-quorum.md',
   question: {
-    text: 'One of three servers becomes ten times slower. It is neither the head nor the leader. How long does a write take now, in a chain and with a majority?',
+    text: 'One of three servers becomes ten times slower. It is neither the head nor the leader. How long does a write take now, in a chain and in a quorum such as Raft?',
     choices: [
       'it takes much longer in both',
-      'it takes much longer in a chain, and as long as before with a majority',
-      'it takes as long as before in a chain, and much longer with a majority',
+      'it takes much longer in a chain, and as long as before in a quorum',
+      'it takes as long as before in a chain, and much longer in a quorum',
     ],
     answer: 1,
     shownBy: 'slow',
     because:
-      'A chain waits for every member. A majority system waits only for its fastest members, unless the slow one is the leader.',
+      'A chain waits for every member. A quorum waits only for the fastest majority, unless the slow one is the leader.',
   },
   scenarios: [
     ...RACES,

@@ -239,8 +239,8 @@ export function signOn(layout: Layout, from: string, to: string): Point {
   return { x, y: y + (curve.from.x < curve.to.x ? 18 : -18) * layout.scale }
 }
 
-/** The cross of a cut link. On the way to a coordinator, it stays clear of the arcs between servers. */
+/** The cross of a cut link. It is nearer to a coordinator or a client, clear of the arcs between servers. */
 export function crossOn(layout: Layout, from: string, to: string): Point {
-  const pull = (name: string) => (layout.boxes.get(name)?.row === 0 ? 0.32 : 0)
+  const pull = (name: string) => [0.32, 0, 0.12][layout.boxes.get(name)?.row ?? 1] ?? 0
   return pointOn(curveOf(layout, from, to), 0.5 - pull(from) + pull(to))
 }
