@@ -1,7 +1,7 @@
 /**
  * Measures the page without a graphics card: its size, the time until it can be used, and the time from an
  * arrow key until the next stop is drawn. Run it on an idle machine: `npm run bench:page`.
- * Arguments choose some of its parts: `start`, `races`, `forwards`, `backwards`.
+ * Arguments choose some of its parts: `start`, `races`, `jumps`, `forwards`, `backwards`.
  */
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
@@ -85,6 +85,19 @@ async function races(browser: Browser): Promise<void> {
   report('to a stop of a race that was just opened (goal 200 ms)', timesMs)
 }
 
+async function jumps(browser: Browser): Promise<void> {
+  const page = await lecture(browser)
+  const timesMs: number[] = []
+  for (const { number, scenarios } of CHAPTERS)
+    for (const { id } of scenarios.filter(({ kind }) => kind === 'board')) {
+      const startMs = performance.now()
+      await open(page, `${number}/${id}`)
+      timesMs.push(performance.now() - startMs)
+    }
+  await page.close()
+  report('opening a run that was not recorded ahead', timesMs)
+}
+
 /** Goes through the whole guide with one key. */
 async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<void> {
   const places = CHAPTERS.flatMap((chapter) =>
@@ -116,6 +129,7 @@ const isWanted = (part: string) => process.argv.length === 2 || process.argv.inc
 await withBrowser(async (browser) => {
   if (isWanted('start')) await start(browser)
   if (isWanted('races')) await races(browser)
+  if (isWanted('jumps')) await jumps(browser)
   if (isWanted('forwards')) await walk(browser, 'ArrowRight')
   if (isWanted('backwards')) await walk(browser, 'ArrowLeft')
 })

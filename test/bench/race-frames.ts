@@ -23,14 +23,15 @@ const PLAY = `(async () => {
 })()`
 
 console.log(
-  `Each race is played for ${RACE_MS - LOAD_FROM_MS} virtual ms at 1920 x 1080. The goal is ${GOAL} frames a second.`,
+  `Each race is played for ${RACE_MS - LOAD_FROM_MS - 1} virtual ms at 1920 x 1080. The goal is ${GOAL} frames a second.`,
 )
 await withBrowser(async (browser) => {
   for (const { id, title } of RACES) {
     const page = await openAt(browser, `15/${id}`)
     await page.evaluate('window.catenary.set({ lecture: true, guideOpen: false })')
+    // This moment has no still, so the frames count only once the clusters run.
+    await page.locator('.race-time input').fill(String(LOAD_FROM_MS + 1))
     await page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
-    await page.locator('.race-time input').fill(String(LOAD_FROM_MS))
     const lengths = (await page.evaluate<number[]>(PLAY)).sort((a, b) => a - b)
     const seconds = lengths.reduce((a, b) => a + b) / 1000
     const rate = lengths.length / seconds
