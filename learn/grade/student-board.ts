@@ -105,7 +105,7 @@ async function replay(world: World, moves: readonly unknown[]): Promise<BoardSta
   }
 }
 
-/** Lab 4 has one message on its way at a time. So the first move decides the run, and the others follow it. */
+/** Lab 4 has one message on its way at a time, so the first move decides the whole run. */
 async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): Promise<BackupState> {
   const runs = backupRuns(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
