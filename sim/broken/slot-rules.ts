@@ -26,7 +26,7 @@ export const SLOT_RULES = {
       file: 'chain/slot-source.ts',
       find: '(isUpToDate && given !== null && {',
       replace: '(isUpToDate && {',
-      noticed: { by: 5, within: 30 },
+      noticed: { by: 8, within: 30 },
       faults: FAULTS,
     },
   },
