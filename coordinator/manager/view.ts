@@ -43,6 +43,8 @@ export const NO_ORDERS: Orders = { heads: new Map(), balance: false }
 export interface ChainView {
   /** Null where there is none yet, or where the znode holds something that is no configuration. */
   readonly config: ChainConfig | null
+  /** The cluster that the znode names. Null or absent: it names none. */
+  readonly owner?: string | null
   /** dataVersion of the config znode; -1 = there is no such znode. */
   readonly dataVersion: number
   readonly reports: readonly ReplicaReport[]

@@ -35,7 +35,7 @@ import { createCluster, ensureFolders, type FoundCluster, readCluster } from './
 import { Election } from './election.ts'
 import { stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
-import { TreeMirror } from './tree-mirror.ts'
+import { ownPart, TreeMirror } from './tree-mirror.ts'
 
 export interface ManagerOptions {
   /** Addresses of the ensemble's members. */
@@ -380,7 +380,7 @@ export class ManagerLoop implements Manager {
     cluster: FoundCluster,
   ): Promise<Until> {
     await this.#catchUp()
-    const tree = await term.mirror.refresh()
+    const tree = ownPart(await term.mirror.refresh(), cluster.options)
     // The session may have ended while this was read: then somebody else is in office.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#ports.timers.nowMs())

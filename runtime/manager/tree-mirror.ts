@@ -15,7 +15,7 @@
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainView, DrainOrder, ManagerView, Orders, SlotOrder } from '../../coordinator/manager/view.ts'
-import type { ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import {
   chainFromJson,
@@ -23,6 +23,7 @@ import {
   drainFromData,
   drainPath,
   ordersFromData,
+  ownerFromJson,
   PATHS,
   registrationFromJson,
   reportFromJson,
@@ -112,7 +113,7 @@ export class TreeMirror {
     ])
     if (!config) return null // deleted since the list was made
     return {
-      config: this.#saidBy(config, (json) => chainFromJson(chain, json)),
+      ...this.#saidBy(config, (json) => ({ config: chainFromJson(chain, json), owner: ownerFromJson(json) })),
       dataVersion: config.stat.version,
       reset: reset ? this.#saidBy(reset, resetFromJson) : null,
     }
@@ -280,6 +281,20 @@ export class TreeMirror {
       for (const path of cells.keys()) if (!isKept(path)) cells.delete(path)
     }
   }
+}
+
+/**
+ * Hides the configurations of another cluster, so that the manager leaves their znodes alone. Otherwise:
+ * 1. Coordinators come back empty, and their manager founds a new cluster.
+ * 2. An operator recovers the old cluster, which writes its chains first and its options last.
+ * 3. In between, the manager changes those chains in the name of the new cluster. No server obeys them then,
+ *    and a recovery that is repeated gives the same epoch to another configuration.
+ */
+export function ownPart(tree: TreeView, { clusterId, replaced }: ClusterOptions): TreeView {
+  const chains = new Map(tree.chains)
+  for (const [chain, view] of chains)
+    if (![clusterId, replaced].includes(view.owner ?? clusterId)) chains.set(chain, { ...view, config: null })
+  return { ...tree, chains }
 }
 
 function cellOf<Value>(cells: Map<string, Cell<Value>>, path: string): Cell<Value> {

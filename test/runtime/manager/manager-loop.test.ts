@@ -68,6 +68,18 @@ const until = (read: () => unknown, value: unknown) => expect.poll(read, { inter
 const told = (line: string) => expect.poll(() => lines).toContain(line)
 
 describe('one manager', () => {
+  test('leaves a chain of another cluster alone, and manages its own', async () => {
+    manage('m1', 2)
+    const [n1, , n3] = [await serve('n1'), await serve('n2'), await serve('n3')]
+    await until(() => [chain('c0'), chain('c1')], ['n1 n2 n3', 'n2 n3 n1'])
+    const path = '/catenary/chains/c0'
+    const foreign = JSON.stringify({ ...JSON.parse(zk.text(path) ?? ''), clusterId: 'another' })
+    await n1.client.setData(path, foreign)
+    await n3.client.close()
+    await until(() => chain('c1'), 'n2 n1')
+    expect(zk.text(path)).toBe(foreign)
+  })
+
   test('founds the cluster, creates chains, replaces who dies, empties who is drained', async () => {
     const manager = manage('m1', 2)
     for (const id of ['n1', 'n2', 'n3']) await serve(id)
