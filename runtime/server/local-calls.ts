@@ -98,6 +98,9 @@ export class LocalCalls {
   /** A caller who is sent elsewhere must find in the map where that is. */
   #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
+    // A neighbour may have told a replica in this very turn, and the view would learn that only at its end.
+    if (isMoved)
+      for (const { config } of this.#hosts.values()) if (config !== null) this.#view.learnConfig(config)
     if (isMoved && this.#view.isBetweenMaps) this.#view.afterMove(() => done(result))
     else done(result)
   }
