@@ -7,6 +7,7 @@ import type { Client } from '../../client/index.ts'
 test('a key that is gone is deleted after its earlier value is stored, however long that takes', async () => {
   const log: string[] = []
   const client = {
+    chainOf: () => 'c0',
     put: async () => {
       await pause(20)
       log.push('stored')

@@ -273,7 +273,10 @@ export class FakeCluster {
         )
         const reads = command.reads.map((key) => this.#values.get(key) ?? null)
         if (applied)
-          for (const write of command.writes) store(write.key, write.type === 'put' ? write.value : null)
+          for (const write of command.writes) {
+            if (write.type === 'put') store(write.key, write.value, momentOf(write.expiry))
+            else store(write.key, null)
+          }
         return { type: 'read-back', applied, version, reads }
       }
     }
