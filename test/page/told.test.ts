@@ -83,6 +83,17 @@ test('Share names no file, opens beside the chapter, and does what is still to c
   expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
 })
 
+test('Share keeps the rest of the script after the visitor has left the story', async () => {
+  const page = await goTo('7/old-clean/2')
+  await act(page, { type: 'skew', node: 'n3', rate: 1 })
+  await press(page, 'Share')
+  const link = await page.getByLabel('link to this run').inputValue()
+  await press(page, 'close')
+  await goTo('7/old-clean/6')
+  await goTo(link.slice(link.indexOf('#') + 1))
+  expect(await page.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
+})
+
 test('an embedded scene opens at its stop, has no bars, and does not lead away', async () => {
   const page = await open({ hash: '?embed#1/memory/99', width: 800, height: 450 })
   await page.locator('.sentence.bad').waitFor()

@@ -57,7 +57,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
         <span class="race-legend">
           {isWaiting && !player.playing
             ? 'The clusters are still running up to this moment. The results will follow.'
-            : 'A replica’s box shows how busy it is. Each mark in a chart is an answer.'}
+            : 'A box shows how busy a replica is. Each dot is an answer. Green marks the best times.'}
         </span>
         <input
           type="range"
