@@ -41,6 +41,8 @@ interface Life {
   /** Why the coordinators refused the last write, which was already logged. */
   refusal: string | null
   readonly watched: Set<string>
+  /** The newest report of each chain, and those of them that the coordinators have yet to confirm. */
+  readonly newestReports: Map<ChainId, ReplicaReport>
   readonly reports: Map<ChainId, ReplicaReport>
   readonly reporting: Set<ChainId>
 }
@@ -96,6 +98,7 @@ export class Membership {
       complained: false,
       refusal: null,
       watched: new Set(),
+      newestReports: new Map(),
       reports: new Map(),
       reporting: new Set(),
     }
@@ -113,7 +116,8 @@ export class Membership {
   #onConnected(life: Life): void {
     this.#watch(life)
     this.#inBackground(life.registered ? this.#renew(life) : this.#register(life))
-    for (const chain of life.reports.keys()) this.#inBackground(this.#sendReport(life, chain))
+    // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
+    for (const [chain, report] of life.newestReports) this.report(chain, report)
     life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () =>
       this.#inBackground(this.#renew(life)),
     )
@@ -407,6 +411,7 @@ export class Membership {
   report(chain: ChainId, report: ReplicaReport): void {
     const life = this.#life
     if (life === null || report.incarnation !== life.incarnation) return
+    life.newestReports.set(chain, report)
     life.reports.set(chain, report)
     this.#inBackground(this.#sendReport(life, chain))
   }

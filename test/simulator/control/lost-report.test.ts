@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest'
+import { ControlWorld } from './control-world.ts'
+
+// Seed 2700003263 found this: the joiner had caught up, and its chain waited for that report for ever.
+test('a server repeats its reports to coordinators that come back with an old copy', async () => {
+  const world = new ControlWorld(1)
+  const manager = world.startManager('manager-1')
+  for (const name of ['n1', 'n2']) world.startServer(name)
+  await world.must('a chain', () => world.chain() === 'n1 n2')
+  const coordinator = world.at('coordinator-1')
+  const copies: (() => void)[] = []
+  world.startServer('n3').onConfig = ({ joining }) => {
+    if (joining === null || copies.length > 0) return
+    copies.push(coordinator.copy())
+    manager.process.crash()
+  }
+  await world.must('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
+  await world.seconds(0.1)
+
+  world.processOf('coordinator-1').crash()
+  for (const putBack of copies) putBack()
+  coordinator.start()
+  manager.start()
+  await world.seconds(20)
+  expect(world.chain()).toBe('n1 n2 n3')
+})
