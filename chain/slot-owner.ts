@@ -15,7 +15,7 @@ import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.
 import type { Replica } from './state.ts'
 
 /** The record by which this chain gives up slots, if it counts still. */
-export function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
+function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
   const given = recordOf<GivenUp>(record.value)
   return given.move > lastMoveOf(config) ? given : null

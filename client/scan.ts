@@ -1,13 +1,7 @@
-import type { Consistency, ReadResult } from '../protocol/commands.ts'
+import type { ReadResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key } from '../protocol/ids.ts'
 import { ScanItem } from './stored-value.ts'
-
-export interface ScanRequest {
-  readonly prefix: Key
-  readonly limit: number
-  readonly consistency: Consistency
-}
 
 /** Reads one page of one chain: what follows `after`. */
 export type ReadPage = (chain: ChainId, after: Key | null) => Promise<ReadResult>
@@ -70,7 +64,7 @@ interface Taken {
  *
  * @param from - begins after this key; null: with the first one.
  */
-export async function* mergeScans(
+async function* mergeScans(
   chains: readonly ChainId[],
   readPage: ReadPage,
   from: Key | null = null,

@@ -23,7 +23,7 @@ export interface LinkEvents {
   onProtocolError(remote: string, reason: string): void
 }
 
-export interface LinkOptions {
+interface LinkOptions {
   /** Name of the peer as its owner knows it: an id, or `@...` for whoever answers at the address. */
   readonly peer: string
   readonly address: Address

@@ -1,5 +1,5 @@
 /** Something that queues during a turn and writes at its end. */
-export interface Flushable {
+interface Flushable {
   flush(): void
 }
 

@@ -77,7 +77,7 @@ async function rebalance(client: CoordinatorClient, { plan, auto, wait }: Argume
 }
 
 /** Says what the manager will move next; null: the order has ended. */
-export function stillUneven(tree: ClusterTree): string | null {
+function stillUneven(tree: ClusterTree): string | null {
   if (!tree.orders.balance) return null
   return outOfShape(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'
 }

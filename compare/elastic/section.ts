@@ -6,7 +6,7 @@ import { medianOf } from '../statistics.ts'
 import { CLIENTS, type Period, VALUE } from './closed-loop.ts'
 import { type Growth, type Resharding, SLOTS_OF_A_MOVE } from './measure.ts'
 
-export interface ElasticResults {
+interface ElasticResults {
   readonly machine: Machine
   readonly keys: number
   readonly joins: readonly Growth[]

@@ -37,7 +37,7 @@ export interface Change {
 
 export const stateOf = ({ config, reports }: ChainCase, who: Joiner) =>
   validReport(reports, config, who)?.state
-export const isStaying = ({ view }: ChainCase, member: Member) =>
+const isStaying = ({ view }: ChainCase, member: Member) =>
   isLive(view, member) && !member.leaving && !isDraining(view, member.server)
 export const without = (config: ChainConfig, gone: readonly Member[]) =>
   config.members.filter((member) => !gone.includes(member))

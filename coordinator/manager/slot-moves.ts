@@ -23,7 +23,7 @@ import {
   validReport,
 } from './view.ts'
 
-export interface SlotPlan {
+interface SlotPlan {
   readonly proposal: Proposal | null
   readonly waiting: ChainNote | null
   /** Orders that have been carried out, or name a chain that takes no slots any more. */

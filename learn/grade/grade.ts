@@ -13,7 +13,7 @@ interface Score {
   readonly pointsMax: number
 }
 
-export interface GradedProperty extends Score {
+interface GradedProperty extends Score {
   readonly id: PropertyId
   readonly text: string
   /** Why it failed; null if it passed. */

@@ -18,7 +18,7 @@ export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
   readonly process: Pick<SimProcess, 'name' | 'alive' | 'life' | 'timers' | 'note' | 'onCrash'>
 }
 
-export interface WorkloadOptions {
+interface WorkloadOptions {
   readonly client: WorkloadClient
   readonly rng: Rng
   /** All workloads of a run share the history and the groups. */

@@ -17,7 +17,7 @@ export function startBrowser(): Promise<Browser> {
   })
 }
 
-export interface PageShape {
+interface PageShape {
   readonly dark?: boolean
   readonly width?: number
   readonly height?: number
@@ -32,7 +32,7 @@ export interface OpenPage {
   readonly requests: string[]
 }
 
-export async function openPage(browser: Browser, html: string, shape: PageShape = {}): Promise<OpenPage> {
+async function openPage(browser: Browser, html: string, shape: PageShape = {}): Promise<OpenPage> {
   const context = await browser.newContext({
     viewport: { width: shape.width ?? 1360, height: shape.height ?? 860 },
     colorScheme: shape.dark === true ? 'dark' : 'light',

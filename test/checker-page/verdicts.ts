@@ -21,7 +21,7 @@ export const found = (value: string | null, version?: number): KvOutput => ({
   found: value === null ? null : version === undefined ? { value } : { value, version },
 })
 
-export interface PartShape {
+interface PartShape {
   readonly name?: string
   readonly judgement?: Judgement
   readonly reason?: string | null

@@ -124,7 +124,7 @@ function twistedOutput(output: KvOutput): KvOutput {
 }
 
 /** One copy, one operation at a time. */
-export class CorrectStore {
+class CorrectStore {
   readonly #values = new Map<string, { value: string; version: number }>()
   readonly #isVersioned: boolean
   #seq = 0

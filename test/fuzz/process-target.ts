@@ -35,7 +35,7 @@ export async function startProcessTarget({
   return new ProcessTarget(cluster, secret)
 }
 
-export class ProcessTarget implements Target {
+class ProcessTarget implements Target {
   readonly cluster = 'catenary'
   readonly coordinator = COORDINATOR
   readonly credentials: Credentials | null

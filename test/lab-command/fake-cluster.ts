@@ -2,7 +2,7 @@
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-export interface FakeProcess {
+interface FakeProcess {
   readonly address: string
   status: unknown
   metrics: string

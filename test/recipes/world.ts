@@ -10,7 +10,7 @@ import { Ensemble } from '../runtime/coordinator/ensemble.ts'
 const TICK_MS = 100
 
 /** A client whose network the test holds. */
-export class Mortal {
+class Mortal {
   readonly client: CoordinatorClient
   readonly #links = new Set<Link>()
   #dead = false

@@ -8,7 +8,7 @@ import { modeOf, zookeeperPeer } from '../../compare/systems/zookeeper.ts'
 
 const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
-export interface ApacheZooKeeper {
+interface ApacheZooKeeper {
   readonly addresses: readonly string[]
   readonly tickMs: number
   /** Place in `addresses`. */

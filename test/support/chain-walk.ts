@@ -7,7 +7,7 @@ import { Clients } from './chain-clients.ts'
 import { allowedChanges } from './chain-manager.ts'
 import { type ChainServer, ChainWorld, type Link, Violation, type WorldOptions } from './chain-world.ts'
 
-export interface WalkOptions {
+interface WalkOptions {
   readonly seed: number
   readonly steps: number
   readonly trace?: boolean
@@ -16,7 +16,7 @@ export interface WalkOptions {
   readonly core?: WorldOptions['core']
 }
 
-export interface WalkResult {
+interface WalkResult {
   readonly world: ChainWorld
   readonly clients: Clients
   /** Rounds of healing until the chain was whole and every request had ended. */

@@ -7,7 +7,7 @@ import { membersOf, ms, type TestCluster } from './cluster.ts'
 import { DirectServer } from './direct-server.ts'
 
 /** Longest time without one completed operation of a kind. */
-export interface Stalls {
+interface Stalls {
   readonly reads: number
   readonly cleanReads: number
   readonly writes: number

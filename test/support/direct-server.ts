@@ -11,12 +11,12 @@ import { openClientTransport } from '../../transport/open-client.ts'
 /** What `Omit` would lose of a union. */
 type WithoutCall<Message> = Message extends ClientMessage ? Omit<Message, 'call'> : never
 
-export type DirectRead =
+type DirectRead =
   | { readonly ok: true; readonly at: number; readonly values: readonly (DirectValue | null)[] }
   /** The server refused, or its connection broke. */
   | { readonly ok: false; readonly code: string }
 
-export interface DirectValue {
+interface DirectValue {
   readonly version: number
   readonly text: string
 }

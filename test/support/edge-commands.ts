@@ -253,7 +253,7 @@ const ZNODES: readonly Command[] = [
 
 export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...GATEWAY, ...ZNODES]
 
-export interface EdgeCase {
+interface EdgeCase {
   readonly name: string
   /** Whether the door takes it. */
   readonly taken: boolean

@@ -4,7 +4,7 @@
  */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
-export interface NatsProxy {
+interface NatsProxy {
   readonly url: string
   /** The share of messages lost, in either direction. */
   loss: number

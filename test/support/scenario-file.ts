@@ -2,14 +2,14 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** Comment, commands, and what they caused. */
-export interface ScenarioBlock {
+interface ScenarioBlock {
   readonly comment: string
   readonly commands: readonly string[]
   readonly output: string
 }
 
 /** A protocol story as text: blocks of commands, `----`, and everything that the cores did. */
-export interface ScenarioFile {
+interface ScenarioFile {
   /** The first comment: what is told here. */
   readonly title: string
   readonly text: string

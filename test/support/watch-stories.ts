@@ -69,7 +69,7 @@ class Watched {
 }
 
 /** A client whose connection can be cut; it goes on with another one. */
-export function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
+function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
   const links = new Set<Link>()
   const client = coordinatorOver(
     { servers, sessionTimeoutMs: 10_000 },

@@ -65,7 +65,7 @@ async function moveHead(client: CoordinatorClient, { chain, to, wait }: Argument
 }
 
 /** Says how far the order is; null: it has ended. */
-export function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {
+function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {
   if (!tree.orders.heads.has(asChainId(chain))) return null
   const { config } = chainNamed(tree, chain)
   return `${to} is not the head yet${config === null ? '' : `; ${chainStory(tree, config)}`}`

@@ -64,7 +64,7 @@ function missing({ chains, notes }: ClusterTree, to: string, slots: readonly Slo
 }
 
 /** @throws {UsageError} the text names no slots. */
-export function rangesIn(text: string): SlotRange[] {
+function rangesIn(text: string): SlotRange[] {
   return text.split(',').map((part) => {
     const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)
     const [first, last] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])]

@@ -33,7 +33,7 @@ export type Send = (done: (outcome: Pick<Outcome, 'result'> & Partial<Outcome>) 
  *
  * @param untilUs - no request begins after this time.
  */
-export function untilDone(
+function untilDone(
   scheduler: Scheduler,
   send: Send,
   onDone: (outcome: Outcome) => void,

@@ -49,7 +49,7 @@ export interface Outcome {
 }
 
 /** The replica that a client asks, and the site of the client. */
-export interface Destination {
+interface Destination {
   readonly server: ServerId
   readonly chain: ChainId
   readonly site?: string | undefined

@@ -60,7 +60,7 @@ export const MACHINES = { delayMs: 10, syncMs: 2, messageMs: 0.2, valueMs: 3 } a
 export const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
 
 /** A race begins with one write and one read, which can be followed by eye. Then the load begins. */
-export const FIRST_READ_MS = 120
+const FIRST_READ_MS = 120
 export const LOAD_FROM_MS = 200
 export const RACE_MS = 5000
 /** A race lasts at least this long after a crash, so that the recovery can be seen. */

@@ -8,7 +8,7 @@ import type { LiveEvent, LiveHealth, StoryLine } from './snapshot.ts'
 import { type ClientAddresses, ClusterWatch, type WatchOptions } from './watch-cluster.ts'
 
 /** Control over the processes that the server of the page has started itself. */
-export interface Controls {
+interface Controls {
   /** Why nothing may be done just now; null: it may. */
   busy(): string | null
   processes(): readonly { readonly name: string; readonly runs: boolean }[]

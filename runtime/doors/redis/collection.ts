@@ -14,7 +14,7 @@ import { ReplyError } from './reply-error.ts'
 import type { Space } from './space.ts'
 
 /** A part as commands see it. */
-export interface KeptPart {
+interface KeptPart {
   /** The rest of its key, behind the kind of the part. */
   readonly id: string
   readonly value: Uint8Array

@@ -9,7 +9,7 @@ import { SLOT_COUNT } from '../../../protocol/slots.ts'
 
 export const C0 = asChainId('c0')
 
-export interface ServerSketch {
+interface ServerSketch {
   readonly life?: number
   readonly zone?: string
   readonly holds?: Record<string, { epoch: number; last: number; unreadable?: number }>

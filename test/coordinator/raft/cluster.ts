@@ -68,7 +68,7 @@ export interface Faults {
   readonly change: number
 }
 
-export const NO_FAULTS: Faults = {
+const NO_FAULTS: Faults = {
   loss: 0,
   repeat: 0,
   ancient: 0,

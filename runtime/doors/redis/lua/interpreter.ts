@@ -43,7 +43,7 @@ const SOURCE_BYTES_MAX = 2 * MIB
 /** Even a short script needs some memory. */
 const BYTES_PER_SCRIPT = 1024
 
-export interface InterpreterOptions extends Partial<Bounds> {
+interface InterpreterOptions extends Partial<Bounds> {
   /** Receives what scripts write with `redis.log`. Default: nobody does. */
   readonly log?: Log
 }

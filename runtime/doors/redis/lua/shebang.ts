@@ -8,7 +8,7 @@ import { splitLine } from '../request-reader.ts'
 export class ScriptRefused extends ReplyError {}
 
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const
-export type ScriptFlag = (typeof FLAGS)[number]
+type ScriptFlag = (typeof FLAGS)[number]
 
 /**
  * Reads the flags of a script.

@@ -132,7 +132,7 @@ export function instantiate(mayGrow: (bytes: number) => boolean, hasGrown: () =>
 }
 
 /** Number of parameters and results, which are all 32-bit integers. */
-export interface Signature {
+interface Signature {
   readonly parameters: number
   readonly results: number
 }

@@ -33,7 +33,7 @@ export interface RdbKey {
 }
 
 /** A key, or a library of functions. */
-export type RdbItem = RdbKey | { readonly type: 'functions' }
+type RdbItem = RdbKey | { readonly type: 'functions' }
 
 /** Yields what a file holds, in its order. @throws {RdbError} the file is damaged or of another kind. */
 export function* itemsOfRdb(source: ByteSource): Generator<RdbItem, void> {

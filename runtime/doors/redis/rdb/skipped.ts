@@ -45,7 +45,7 @@ export function skipModule(reader: RdbReader): void {
   skipModuleValues(reader)
 }
 
-export function skipModuleValues(reader: RdbReader): void {
+function skipModuleValues(reader: RdbReader): void {
   for (let kind = reader.length(); kind !== END; kind = reader.length()) {
     if (kind === INTEGER || kind === UNSIGNED) reader.length()
     else if (kind === FLOAT) reader.take(4)
