@@ -24,6 +24,7 @@ import {
   withMessages,
 } from '../../../protocol/programs.ts'
 import { type Command, type HeadOperation, isWrite, keyAt, keysOf, type Time } from './command.ts'
+import { areaOf, DATABASES } from './databases.ts'
 import { commandOf } from './registry.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
@@ -86,8 +87,11 @@ function completed(request: Request): Request {
 function readRequest(reader: FieldReader): Request {
   const args = new Args()
   args.area = reader.name()
+  if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
   for (let left = reader.count(); left > 0; left--) {
     const start = reader.count()
+    // Arguments that share their bytes could be far longer together than their request.
+    if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
     args.add(start, start + reader.count())
   }
   const { buffer, byteOffset, length } = reader.bytes()
@@ -122,9 +126,9 @@ function decodeProgram({ keys, procedure }: Call): Omit<Program, keyof Call> {
   const requests = reader.list(readRequest)
   const grants = readGrants(reader)
   const given = new Set(keys)
-  for (const { command, args } of requests)
-    if (keysOf(command, args).some((key) => !given.has(key)))
-      throw new ReplyError('ERR a program may only use the keys that it names')
+  // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
+  if ([...watched.keys(), ...keysOfAll(requests)].some((key) => !given.has(key)))
+    throw new ReplyError('ERR a program may only use the keys that it names')
   return { requests, protocol, watched, user: grants === null ? null : { ...ANYBODY, member: false, grants } }
 }
 

@@ -1,0 +1,30 @@
+/** A client at the native port makes the bytes of its programs itself, so they may say anything. */
+import { expect, test } from 'vitest'
+import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { type Arguments, decodeAnswer, encodeProgram, type Watched } from '../../protocol/programs.ts'
+import { runProgram } from '../../runtime/doors/redis/program.ts'
+import { Args } from '../../runtime/doors/redis/request-reader.ts'
+
+const OWN = asKey('own')
+const EMPTY = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+
+function refusalOf(request: Arguments, watched: Watched = new Map()): string | null {
+  const call = encodeProgram([request], { keys: [OWN], protocol: 2, watched })
+  const answer = decodeAnswer(runProgram(call, EMPTY).reply)
+  return answer.type === 'refused' ? Buffer.from(answer.reason).toString() : null
+}
+
+test('a program cannot watch a key that it does not name, because no grant was checked for that key', () => {
+  const get = Args.of(['GET', OWN])
+  expect(refusalOf(get, new Map([[OWN, null]]))).toBeNull()
+  expect(refusalOf(get, new Map([[asKey('other'), null]]))).toContain('only use the keys that it names')
+})
+
+test('the arguments of a request cannot be longer than the request', () => {
+  const repeated = Args.of(['MGET', OWN])
+  repeated.add(4, 7)
+  expect(refusalOf(repeated)).toContain('begins inside another one')
+  const prefixed = Args.of(['GET', OWN])
+  prefixed.area = 'a'.repeat(100)
+  expect(refusalOf(prefixed)).toContain('no such database')
+})
