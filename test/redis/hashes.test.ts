@@ -116,3 +116,14 @@ test('nobody can make a value or a key that looks like a part of a hash', async 
   expect(await ask('SET', '\0catenary\0p', '1')).toMatch(/^-ERR .*reserved/)
   expect(await ask('KEYS', '*')).toBe('*2\r\n$6\r\nforged\r\n$1\r\nh\r\n')
 })
+
+test('a script that has changed a collection of large members still sees all of them', async () => {
+  const large = 'v'.repeat(4 * 1024 * 1024)
+  for (const item of ['first', large, large, 'fourth']) await ask('RPUSH', 'l', item)
+  const pushed = "redis.call('RPUSH', KEYS[1], 'last') return redis.call('LPOS', KEYS[1], 'last')"
+  expect(await ask('EVAL', pushed, '1', 'l')).toBe(':4\r\n')
+  for (const field of ['a', 'b']) await ask('HSET', 'h', field, large)
+  const [, , first = ''] = (await ask('HKEYS', 'h')).split('\r\n')
+  const deleted = "redis.call('HDEL', KEYS[1], ARGV[1]) return #redis.call('HSCAN', KEYS[1], 0)[2]"
+  expect(await ask('EVAL', deleted, '1', 'h', first)).toBe(':2\r\n')
+})

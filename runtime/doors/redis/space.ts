@@ -231,22 +231,29 @@ export class Space {
     this.#change(key, null)
   }
 
-  /** Reads items in byte order that begin with `prefix` and are greater than `after`. */
+  /**
+   * Reads items in byte order that begin with `prefix` and are greater than `after`. Only an empty page says
+   * that there are no more, because the store also ends a page where its values are large.
+   */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
-    const changed = [...this.#changed.keys()].filter(
-      (key) => key.startsWith(prefix) && (after === null || key > after),
-    )
-    const stored = this.#state.newestFrom({ prefix, after, limit: limit + changed.length })
-    this.spend(1 + this.#changed.size / CHANGED_PER_LOOKUP + COST_OF_WALKED * stored.length)
-    if (changed.length === 0) return stored
-    const last = stored.length < limit + changed.length ? null : (stored.at(-1)?.key ?? null)
-    const items = stored.filter(({ key }) => !this.#changed.has(key))
-    for (const key of changed) {
-      const now = this.#changed.get(key) ?? null
-      // What lies behind the last stored item belongs to a later page.
-      if (now !== null && (last === null || key < last)) items.push({ key, ...now })
+    for (let from = after; ; ) {
+      const changed = [...this.#changed.keys()].filter(
+        (key) => key.startsWith(prefix) && (from === null || key > from),
+      )
+      const stored = this.#state.newestFrom({ prefix, after: from, limit: limit + changed.length })
+      this.spend(1 + this.#changed.size / CHANGED_PER_LOOKUP + COST_OF_WALKED * stored.length)
+      if (changed.length === 0) return stored
+      const last = stored.at(-1)?.key ?? null
+      const items = stored.filter(({ key }) => !this.#changed.has(key))
+      for (const key of changed) {
+        const now = this.#changed.get(key) ?? null
+        // What lies behind the last stored item belongs to a later page.
+        if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
+      }
+      if (items.length > 0 || last === null)
+        return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
+      from = last
     }
-    return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
   }
 
   /** Carries out a command as the head would, on what this space shows. */
