@@ -6,7 +6,7 @@ import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import { Space } from '../../runtime/doors/redis/space.ts'
-import { RedisWire } from '../support/redis-wire.ts'
+import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const MEMBERS = 3000
@@ -15,6 +15,14 @@ const TOO_MUCH = 'reads too much at once'
 let solo: SoloServer
 let wire: RedisWire
 const ask = async (...request: string[]) => wire.ask(...request)
+const times = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
+
+/** Takes the requests as arrays, because a call cannot have so many arguments. @returns the last reply. */
+async function askAll(requests: readonly (readonly string[])[]): Promise<string> {
+  wire.send(Buffer.concat(requests.map(encodeRequest)))
+  for (let i = 1; i < requests.length; i++) await wire.reply()
+  return wire.reply()
+}
 
 beforeAll(async () => {
   solo = await startSoloServer()
@@ -76,4 +84,12 @@ test('a reply within a script has a bound', async () => {
   expect(await ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(
     'the replies have more than',
   )
+})
+
+test('a command may have more arguments or findings than fit on the stack', async () => {
+  const MANY = 130_000
+  expect(await askAll([['BITOP', 'OR', '{k}none', ...times(MANY, '{k}none')]])).toBe(':0\r\n')
+  expect(await askAll([['BITFIELD', '{k}none', ...times(MANY, 'GET', 'u1', '0')]])).toMatch(/^\*130000/)
+  for (let i = 0; i < 5; i++) await ask('RPUSH', '{k}same', ...times(MANY / 5, 'x'))
+  expect(await ask('LREM', '{k}same', '0', 'x')).toMatch(/^(:130000|-ERR this request reads too much)/)
 })

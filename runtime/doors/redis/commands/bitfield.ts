@@ -100,7 +100,7 @@ function bitField(space: Space, args: Args, reply: ReplyWriter): void {
   const key = keyAt(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))
-  const value = new Uint8Array(Math.max(before.length, ...ends))
+  const value = new Uint8Array(ends.reduce((most, end) => Math.max(most, end), before.length))
   value.set(before)
   reply.array(steps.length)
   for (const { type, field, amount, overflow } of steps) {

@@ -139,7 +139,8 @@ function remove(space: Space, args: Args, reply: ReplyWriter): void {
   const found = indicesOf(list, args.text(3), { isReverse: count < 0, count: Math.abs(count) })
   if (found.length > 0) {
     const gone = new Set(found)
-    const [from, to] = [Math.min(...found), Math.max(...found) + 1]
+    const ends = [found[0] ?? 0, found.at(-1) ?? 0]
+    const [from, to] = [Math.min(...ends), Math.max(...ends) + 1]
     const kept = itemsBetween(list, from, to).filter((_, i) => !gone.has(from + i))
     replaceItems(list, { from, to }, kept)
     list.close()
