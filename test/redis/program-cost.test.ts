@@ -30,6 +30,8 @@ beforeAll(async () => {
   const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
   await ask('SADD', '{k}set', ...members)
   await ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
+  await ask('HSET', '{k}hash', 'field', 'v'.repeat(1024 * 1024))
+  await ask('SADD', '{k}name', 'n'.repeat(4000))
   await ask('SET', '{k}value', 'v'.repeat(4 * 1024 * 1024))
 })
 
@@ -49,10 +51,11 @@ test.each([
   ['ZCOUNT', '{k}zset', '-inf', '+inf'],
   ['BITCOUNT', '{k}value'],
   ['EVAL', 'for i = 1, 250000 do end', '1', '{k}set'],
+  ['HKEYS', '{k}hash'],
+  ['SSCAN', '{k}name', '0', 'MATCH', 'x'.repeat(100)],
+  ['EVAL', "return #redis.call('SRANDMEMBER', KEYS[1], -100)", '1', '{k}name'],
 ])('a transaction cannot repeat %s without end', async (...request) => {
-  await ask('MULTI')
-  for (let i = 0; i < 2000; i++) await ask(...request)
-  expect(await ask('EXEC')).toContain(TOO_MUCH)
+  expect(await askAll([['MULTI'], ...Array<string[]>(2000).fill(request), ['EXEC']])).toContain(TOO_MUCH)
 })
 
 test('a script cannot go on after it has read too much, and leaves no trace', async () => {
@@ -92,4 +95,8 @@ test('a command may have more arguments or findings than fit on the stack', asyn
   expect(await askAll([['BITFIELD', '{k}none', ...times(MANY, 'GET', 'u1', '0')]])).toMatch(/^\*130000/)
   for (let i = 0; i < 5; i++) await ask('RPUSH', '{k}same', ...times(MANY / 5, 'x'))
   expect(await ask('LREM', '{k}same', '0', 'x')).toMatch(/^(:130000|-ERR this request reads too much)/)
+})
+
+test('BITOP counts the longest value for each of its keys', async () => {
+  expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...times(50, '{k}none'))).toContain(TOO_MUCH)
 })

@@ -174,7 +174,12 @@ export function answer(space: Space, request: Request, reply: ReplyWriter): void
   }
 }
 
+/** Arguments that are read in the time that it takes to find an item. */
+const ARGUMENTS_PER_LOOKUP = 4
+
 function runOn(space: Space, { command, args }: Request, reply: ReplyWriter): void {
+  space.spend(args.count / ARGUMENTS_PER_LOOKUP)
+  space.spendBytes(args.byteLength)
   const time: Time = { wallMs: space.wallMs }
   const operation = command.head?.(args, time) ?? null
   const result = operation === null ? null : space.apply(operation.command)

@@ -95,6 +95,16 @@ export class Space {
       throw new ProgramStopped('ERR this request reads too much at once; no key was changed')
   }
 
+  /** Counts work on so many bytes. @throws {ProgramStopped} the whole program has done too much. */
+  spendBytes(bytes: number): void {
+    this.spend(Math.floor(bytes / BYTES_PER_LOOKUP))
+  }
+
+  /** Counts work on one item of so many bytes. */
+  spendOnItem(bytes: number): void {
+    this.spend(1 + Math.floor(bytes / BYTES_PER_LOOKUP))
+  }
+
   /** @throws {ProgramStopped} the program publishes too much. */
   publish(message: Uint8Array): void {
     this.spend(COST_OF_MESSAGE)
@@ -119,6 +129,7 @@ export class Space {
   }
 
   #change(key: Key, now: Versioned | null | undefined): void {
+    this.spendOnItem(key.length + (now?.value.length ?? 0))
     this.#before.push({ key, item: this.#changed.get(key) })
     if (now === undefined) this.#changed.delete(key)
     else this.#changed.set(key, now)
@@ -135,7 +146,7 @@ export class Space {
   item(key: Key): Versioned | null {
     const changed = this.#changed.get(key)
     const item = changed === undefined ? this.#state.newest(key) : changed
-    this.spend(1 + (item?.value.length ?? 0) / BYTES_PER_LOOKUP)
+    this.spendOnItem(key.length + (item?.value.length ?? 0))
     return item
   }
 
@@ -195,6 +206,7 @@ export class Space {
 
   /** Leaves out the changed parts of a collection that has ended. The head deletes those that are stored. */
   forgetParts(prefix: Key): void {
+    this.spend(this.#changed.size / CHANGED_PER_LOOKUP)
     for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
   }
 
@@ -242,6 +254,7 @@ export class Space {
       )
       const stored = this.#state.newestFrom({ prefix, after: from, limit: limit + changed.length })
       this.spend(1 + this.#changed.size / CHANGED_PER_LOOKUP + COST_OF_WALKED * stored.length)
+      for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (changed.length === 0) return stored
       const last = stored.at(-1)?.key ?? null
       const items = stored.filter(({ key }) => !this.#changed.has(key))

@@ -104,6 +104,7 @@ function bitOperation(space: Space, args: Args, reply: ReplyWriter): void {
   const sources: Uint8Array[] = []
   for (let i = 3; i < args.count; i++) sources.push(space.get(keyAt(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
+  space.spendBytes(length * sources.length)
   const result = new Uint8Array(length)
   for (let at = 0; at < length; at++) {
     let byte = sources[0]?.[at] ?? 0

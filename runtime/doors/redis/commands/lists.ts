@@ -74,9 +74,12 @@ function trim(space: Space, args: Args, reply: ReplyWriter): void {
   const list = stored(space, args)
   if (list !== null) {
     const { from, to } = indicesAt(args, list)
-    dropItems(list, 'right', list.size - to)
-    dropItems(list, 'left', from)
-    list.close()
+    if (from === to) space.delete(list.key)
+    else {
+      dropItems(list, 'right', list.size - to)
+      dropItems(list, 'left', from)
+      list.close()
+    }
   }
   reply.ok()
 }

@@ -55,6 +55,9 @@ export const pick =
     if (args.count > 4 || (withValues && args.upper(3) !== option)) syntaxError()
     if (count < -REPEATED_MAX) throw new ReplyError('ERR value is out of range')
     const picked = draw(Math.abs(count), count < 0)
+    // A member that is drawn again and again was read only once.
+    if (count < 0)
+      for (const { name, value } of picked) space.spendOnItem(name.length + (withValues ? value.length : 0))
     const isNested = withValues && reply.protocol === 3
     reply.array(withValues && !isNested ? 2 * picked.length : picked.length)
     for (const { name, value } of picked) {
@@ -95,6 +98,7 @@ export const scan =
       last = place
       seen++
       size += name.length + value.length
+      space.spendBytes((pattern?.length ?? 0) * name.length)
       if (pattern !== null && !matchesGlob(pattern, name)) continue
       shown.push(name)
       if (bytes !== undefined) shown.push(bytes(value))

@@ -80,6 +80,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
   const source = args.text(1)
   remember(source)
   const given = keysGiven(args)
+  const allowed = new Set(given)
   const { area } = args
   const writes = mayWrite && scriptFlags(source)?.has('no-writes') !== true
   const call = (request: Args, protocol: 2 | 3): Uint8Array => {
@@ -87,7 +88,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
     inner.rewind(0)
     inner.protocol = protocol
     try {
-      answer(space, { command: commandFor(request, given, writes), args: request }, inner)
+      answer(space, { command: commandFor(request, allowed, writes), args: request }, inner)
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
       inner.error(error.message)
@@ -129,7 +130,7 @@ function mayRun(user: Principal | null, args: Args): boolean | null {
 }
 
 /** Finds the command that a script calls. @throws {ReplyError} this script may not call it. */
-function commandFor(args: Args, given: readonly Key[], mayWrite: boolean): Command {
+function commandFor(args: Args, given: ReadonlySet<Key>, mayWrite: boolean): Command {
   const command = findCommand(args)
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!takes(command, args))
@@ -139,7 +140,7 @@ function commandFor(args: Args, given: readonly Key[], mayWrite: boolean): Comma
     throw new ReplyError('ERR This Redis command is not allowed from script')
   if ((isWrite(command) || isMessage(command)) && !mayWrite)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
-  const foreign = keysOf(command, args).find((key) => !given.includes(key))
+  const foreign = keysOf(command, args).find((key) => !given.has(key))
   if (foreign !== undefined)
     throw new ReplyError('ERR Script attempted to access a key that is not among its KEYS')
   return command

@@ -88,10 +88,7 @@ function optionsIn(args: Args, at: number, count: number, allowed: readonly Allo
     const left = args.count - i - 1
     if (option === 'WITHSCORES') withScores = true
     else if (option === 'WEIGHTS' && left >= count) {
-      weights = args
-        .texts(i + 1)
-        .slice(0, count)
-        .map(toFloat)
+      weights = Array.from({ length: count }, (_, at) => toFloat(args.text(i + 1 + at)))
       if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
       i += count
     } else if (option === 'AGGREGATE' && left >= 1) aggregate = AGGREGATES[args.upper(++i)] ?? syntaxError()
