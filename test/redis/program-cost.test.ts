@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { asMillis } from '../../protocol/ids.ts'
+import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
@@ -99,4 +100,13 @@ test('a command may have more arguments or findings than fit on the stack', asyn
 
 test('BITOP counts the longest value for each of its keys', async () => {
   expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...times(50, '{k}none'))).toContain(TOO_MUCH)
+})
+
+test.each([
+  ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
+  ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
+])('a long text in the place of %s does not take quadratic time', async (_, request) => {
+  const startedAtMs = threadTimeMs()
+  await ask(...request)
+  expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
 })

@@ -42,7 +42,8 @@ export function integer(args: Args, index: number): number {
   return SHORT_INTEGER.test(text) ? Number(text) : Number(int64(args, index))
 }
 
-const FLOAT = /^[+-]?(\d+\.?\d*([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?|0[xX][0-9a-fA-F]+)$/i
+/** Each digit has only one place in this pattern. Otherwise a long text would take quadratic time. */
+const FLOAT = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?|0[xX][0-9a-fA-F]+)$/i
 
 /** NaN if the text is no number. */
 export function toFloat(text: string): number {

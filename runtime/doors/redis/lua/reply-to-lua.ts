@@ -180,5 +180,6 @@ export function pushError(lua: Machine, thread: number, text: string): void {
   const space = text.indexOf(' ')
   const code = hasCode && space > 0 ? text.slice(1, space) : 'ERR'
   const message = hasCode ? text.slice(space > 0 ? space + 1 : 1) : text
-  pushField(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|[\r\n]+$/g, '')}`)
+  // Without the look behind, many line ends in the middle would take quadratic time.
+  pushField(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|(?<![\r\n])[\r\n]+$/g, '')}`)
 }
