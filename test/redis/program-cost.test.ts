@@ -66,17 +66,20 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
   expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
 })
 
-test('a request cannot have many scripts that take long with few steps', () => {
+test.each([
+  [60, 4],
+  [25, 20],
+])('a request cannot have many scripts that take long with few steps: %i ms a look', (stepMs, count) => {
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
-    nowMs += 60
+    nowMs += stepMs
     return nowMs
   })
   const space = new Space({} as ProcedureState)
   const script = Args.of(['EVAL', 'return 1', '0'])
   const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
   try {
-    for (let i = 0; i < 4; i++) run()
+    for (let i = 0; i < count; i++) run()
     expect(run).toThrow(TOO_MUCH)
   } finally {
     clock.mockRestore()
@@ -109,4 +112,10 @@ test.each([
   const startedAtMs = threadTimeMs()
   await ask(...request)
   expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
+})
+
+test('a script that could take long to compile is refused', async () => {
+  const withWords = (count: number) => `return 1 -- ${times(count, 'or').join(' ')}`
+  expect(await ask('EVAL', withWords(8000), '0')).toBe(':1\r\n')
+  expect(await ask('SCRIPT', 'LOAD', withWords(8001))).toContain('at most 8000 times')
 })

@@ -18,6 +18,8 @@ import { byName, type Subcommands } from './container.ts'
 
 /** Memory for the texts of the scripts that this process knows by their hash. */
 const KNOWN_BYTES_MAX = 64 * 1024 * 1024
+/** Memory for a known script besides its text; an estimate. */
+const SCRIPT_BYTES = 256
 
 /** Steps of a script that take as long as it takes to find an item. */
 const STEPS_PER_LOOKUP = 400
@@ -26,6 +28,8 @@ const STEPS_PER_LOOKUP = 400
  * milliseconds costs this number of lookups at least, and a program can have four of them.
  */
 const [LONG_MS, COST_OF_LONG] = [100, 150_000]
+/** A shorter script costs at least this number of lookups for each millisecond. */
+const COST_OF_MS = 600
 
 /** The texts of scripts by the SHA-1 of each, the oldest first, and the other way round. */
 const sources = new Map<string, string>()
@@ -41,12 +45,12 @@ function remember(source: string): string {
   const hash = sha1(Buffer.from(source, 'latin1'))
   sources.set(hash, source)
   hashes.set(source, hash)
-  knownBytes += source.length
+  knownBytes += source.length + SCRIPT_BYTES
   for (const [oldest, text] of sources) {
     if (knownBytes <= KNOWN_BYTES_MAX) break
     sources.delete(oldest)
     hashes.delete(text)
-    knownBytes -= text.length
+    knownBytes -= text.length + SCRIPT_BYTES
   }
   return hash
 }
@@ -108,7 +112,8 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
     lua.run(script, call, reply)
   } finally {
     space.spend(lua.stepsUsed / STEPS_PER_LOOKUP)
-    if (performance.now() - startedAtMs > LONG_MS) space.spend(Math.max(0, cost + COST_OF_LONG - space.cost))
+    const tookMs = performance.now() - startedAtMs
+    space.spend(Math.max(0, cost + (tookMs > LONG_MS ? COST_OF_LONG : tookMs * COST_OF_MS) - space.cost))
   }
 }
 

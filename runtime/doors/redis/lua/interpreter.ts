@@ -131,6 +131,7 @@ export class Interpreter {
       return known
     }
     scriptFlags(source)
+    refuseManyJumps(source)
     const compiled = environment.compile(source)
     if (typeof compiled === 'string')
       throw new ScriptRefused(`ERR Error compiling script (new function): ${compiled}`)
@@ -154,6 +155,19 @@ export class Interpreter {
       this.#sourceBytes -= source.length + BYTES_PER_SCRIPT
     }
   }
+}
+
+/** Nothing can interrupt the compiler, so the size of what it gets has a bound. */
+const JUMPS_MAX = 8000
+
+/** @throws {ScriptRefused} the script could take too long to compile. */
+function refuseManyJumps(source: string): void {
+  let count = 0
+  for (const _ of source.matchAll(/\b(?:and|or|elseif|break)\b/g))
+    if (++count > JUMPS_MAX)
+      throw new ScriptRefused(
+        `ERR a script has the words and, or, elseif and break at most ${JUMPS_MAX} times`,
+      )
 }
 
 let shared: Interpreter | null = null
