@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { asMillis } from '../../protocol/ids.ts'
+import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
 import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
@@ -118,4 +119,25 @@ test('a script that could take long to compile is refused', async () => {
   const withWords = (count: number) => `return 1 -- ${times(count, 'or').join(' ')}`
   expect(await ask('EVAL', withWords(8000), '0')).toBe(':1\r\n')
   expect(await ask('SCRIPT', 'LOAD', withWords(8001))).toContain('at most 8000 times')
+})
+
+test('short calls of a long script cannot fill the memory', async () => {
+  const [, hash = ''] = (await ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split('\r\n')
+  const calls = Array<string[]>(20).fill(['EVALSHA_RO', hash, '1', '{k}set'])
+  expect(await askAll([['MULTI'], ...calls, ['EXEC']])).toContain('the scripts of a transaction have at most')
+  expect(await askAll(calls)).toBe(':1\r\n')
+})
+
+test('a transaction cannot load scripts without end', async () => {
+  let nowMs = performance.now()
+  vi.spyOn(Interpreter.prototype, 'load').mockImplementation(() => {
+    nowMs += 600
+    vi.spyOn(performance, 'now').mockReturnValue(nowMs)
+  })
+  try {
+    const loads = Array<string[]>(4).fill(['SCRIPT', 'LOAD', 'return 2'])
+    expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('loads too many scripts')
+  } finally {
+    vi.restoreAllMocks()
+  }
 })

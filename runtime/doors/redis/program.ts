@@ -30,6 +30,7 @@ import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import type { DoorServices, Session } from './session.ts'
+import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
 /** A command with its arguments. */
@@ -56,7 +57,7 @@ export class Program implements Call {
   readonly watched: Watched
 
   constructor(given: readonly Request[], { protocol, principal }: Asker, watched: Watched = NOTHING_WATCHED) {
-    const requests = given.map(completed)
+    const requests = completedAll(given)
     const keys = keysOfAll(requests)
     this.keys = keys.length < 2 && watched.size === 0 ? keys : [...new Set([...keys, ...watched.keys()])]
     this.requests = requests
@@ -76,6 +77,21 @@ function keysOfAll(requests: readonly Request[]): readonly Key[] {
   const [first] = requests
   if (first !== undefined && requests.length === 1) return keysOf(first.command, first.args)
   return requests.flatMap(({ command, args }) => keysOf(command, args))
+}
+
+/** @throws {ReplyError} the requests are too long together, now that each hash has become its script. */
+function completedAll(given: readonly Request[]): readonly Request[] {
+  let bytes = 0
+  return given.map((request, i) => {
+    const whole = completed(request)
+    // One request alone is never refused.
+    if (i > 0 && whole !== request) bytes += whole.args.byteLength
+    if (bytes > LIMITS.queuedBytesMax)
+      throw new ReplyError(
+        `ERR the scripts of a transaction have at most ${LIMITS.queuedBytesMax} bytes together`,
+      )
+    return whole
+  })
 }
 
 function completed(request: Request): Request {

@@ -96,7 +96,9 @@ export class ReadRuns {
   /** Adds a read. @returns false if the reads before it have to be answered first. */
   add({ command, args, chain, keys, onShown }: Read): boolean {
     const run = this.#growing
-    const mayJoin = run?.chain === chain && run.isProgram === (command.isProgram === true)
+    // A call of a script by its name or hash may stand for megabytes, so it begins a run of its own.
+    const mayJoin =
+      run?.chain === chain && run.isProgram === (command.isProgram === true) && command.complete === undefined
     if (run !== null && (!mayJoin || run.keys.length + keys.length > this.#keysMax)) return false
     const item: ReadItem = {
       command,

@@ -11,6 +11,8 @@ import type { Session } from '../session.ts'
 
 /** EXEC has to compare all watched keys in one command. */
 const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
+/** Everybody else waits while the scripts of one transaction are compiled. */
+const LOADING_MS_MAX = 1000
 const NOTHING = new Uint8Array(0)
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
@@ -44,9 +46,12 @@ async function exec(session: Session): Promise<Answer> {
     if (replies === null) return reply.nullArray()
     const made = replies.values()
     reply.array(calls.length)
+    const startedAtMs = performance.now()
     for (const { command, args } of calls)
       door.answer(reply, () => {
         if (command.now === undefined) showReply(made.next().value ?? NOTHING, reply)
+        else if (command.name === 'script' && performance.now() - startedAtMs > LOADING_MS_MAX)
+          throw new ReplyError('ERR this transaction loads too many scripts at once')
         else command.now(session, args, reply)
       })
   }
