@@ -18,7 +18,8 @@ export class MemberBatch {
 
   /** Adds a member. @returns a record with the earlier ones if there is no room left; otherwise null. */
   add(name: Buffer, value: Buffer): MembersRecord | null {
-    const bytes = name.length + value.length
+    // The store repeats the key for each member, and the keys of one write have a bound together.
+    const bytes = this.#of.key.length + name.length + value.length
     const isFull = this.#members.length >= MEMBERS_MAX || this.#bytes + bytes > BYTES_MAX
     const full = isFull ? this.end() : null
     this.#members.push([name, value])

@@ -133,9 +133,8 @@ const kindOf = (value: unknown) =>
 
 /** Decodes base64 strictly. Node skips wrong characters, and a damaged value would be stored. */
 function fromBase64(text: string): Buffer | null {
-  return /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text)
-    ? Buffer.from(text, 'base64')
-    : null
+  // A pattern that repeats a group would overflow the stack for a large value.
+  return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? Buffer.from(text, 'base64') : null
 }
 
 function expiryOf(moment: unknown): Date | null | string {

@@ -99,3 +99,13 @@ test('scan, get and watch tell that a key holds a hash', async () => {
   })
   expect((await run(['get', 'y:h'])).stderr).toContain('the key holds a hash')
 })
+
+test('import takes back a sorted set with a long key, which the store repeats for each member', async () => {
+  const key = 'long:'.repeat(800)
+  const add = "for i = ARGV[1], ARGV[1] + 299 do redis.call('ZADD', KEYS[1], i, i) end"
+  for (const first of ['0', '300']) await client.script(add, { keys: [key], args: [first] })
+  const { stdout } = await run(['export', '-', '--prefix', 'long:'])
+  await client.delete(key)
+  expect(await run(['import', '-'], stdout)).toMatchObject({ status: 0 })
+  expect(await client.script("return redis.call('ZCARD', KEYS[1])", { keys: [key] })).toBe(600)
+})

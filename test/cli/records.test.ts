@@ -4,6 +4,7 @@ import { linesOf } from '../../cli/records/ndjson.ts'
 import { type ImportRecord, parseRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
 async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
   for (const text of texts) yield Buffer.from(text)
@@ -69,6 +70,12 @@ describe('records', () => {
     [`{"key":"${'k'.repeat(4097)}","value":"b"}`, /4097 bytes; the limit is 4096/],
   ])('%s', (text, says) => {
     expect(parse(text)).toMatch(says)
+  })
+
+  test('the largest value in base64', () => {
+    const value = Buffer.alloc(VALUE_BYTES_MAX, 0xff)
+    const record = parse(`{"key":"a","valueBase64":"${value.toString('base64')}"}`)
+    expect(typeof record === 'object' && 'value' in record && record.value.equals(value)).toBe(true)
   })
 
   test('what is not UTF-8', () => {
