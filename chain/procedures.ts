@@ -18,6 +18,8 @@ export interface ProcedureState {
   /** The version of what the procedure writes. No other procedure has the same. */
   readonly seq: Seq
   readonly wallMs: Millis
+  /** Whether other replicas run the procedure, too. Then no clock may decide about its outcome. */
+  readonly isRepeated?: true
 }
 
 export interface ProcedureOutcome {

@@ -94,6 +94,7 @@ function appliedWrite(
   if (known !== null) return { entry: emptyEntry(at), answer: known }
   const lapsed = new Set<Key>()
   const state: ProcedureState = {
+    isRepeated: true,
     newest: (key) => {
       const newest = store.get(key)
       if (!isLapsed(newest, wallMs)) return newest

@@ -1,9 +1,9 @@
 /** What one request may cost all others, however it is put together. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
-import { asMillis } from '../../protocol/ids.ts'
+import { asKey, asMillis } from '../../protocol/ids.ts'
 import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
-import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
+import * as threadTime from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
@@ -110,9 +110,9 @@ test.each([
   ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
   ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
-  const startedAtMs = threadTimeMs()
+  const startedAtMs = threadTime.threadTimeMs()
   await ask(...request)
-  expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
+  expect(threadTime.threadTimeMs() - startedAtMs).toBeLessThan(2000)
 })
 
 test('a script that could take long to compile is refused', async () => {
@@ -137,6 +137,22 @@ test('a transaction cannot load scripts without end', async () => {
   try {
     const loads = Array<string[]>(4).fill(['SCRIPT', 'LOAD', 'return 2'])
     expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('loads too many scripts')
+  } finally {
+    vi.restoreAllMocks()
+  }
+})
+
+test('slow pages end a walk, unless other replicas run the same program', () => {
+  let nowMs = 0
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  vi.spyOn(threadTime, 'threadTimeMs').mockImplementation(() => nowMs)
+  const walk = (more: Partial<ProcedureState>) => () => {
+    const space = new Space({ newestFrom: () => [], ...more } as ProcedureState)
+    for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
+  }
+  try {
+    expect(walk({})).toThrow(TOO_MUCH)
+    expect(walk({ isRepeated: true })).not.toThrow()
   } finally {
     vi.restoreAllMocks()
   }

@@ -14,6 +14,7 @@ import type { Expiry, Mutation, Versioned, WriteCommand, WriteResult } from '../
 import { asKey, asMillis, type Key, type Millis, NO_SEQ } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
 import { Collection } from './collection.ts'
+import { threadTimeMs } from './lua/thread-time.ts'
 import { mixed } from './numbers.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 
@@ -43,6 +44,12 @@ const BYTES_PER_LOOKUP = 256
 const COST_OF_MESSAGE = 60
 /** A walk looks at all changed items. This number of them costs one lookup. */
 const CHANGED_PER_LOOKUP = 32
+/**
+ * A page of a walk can take far longer than it counts: the head looks at all changes of the collection that
+ * have not committed, and the store sorts very long keys. So walks also have a bound on the processor's
+ * time, which is only measured after a while.
+ */
+const [WALL_MS_BEFORE_CPU, CPU_MS_MAX] = [250, 1000]
 
 type Item = Versioned & { readonly key: Key }
 
@@ -61,6 +68,8 @@ export class Space {
   #before: { readonly key: Key; readonly item: Versioned | null | undefined }[] = []
   #draws = 0
   #cost = 0
+  #firstPageAtMs: number | null = null
+  #firstCpuMs: number | null = null
 
   /** @param seed - changes what `random` draws. Only a program that writes nothing may have one. */
   constructor(state: ProcedureState, seed = 0, user: Principal | null = null) {
@@ -86,6 +95,21 @@ export class Space {
   /** Work so far, in lookups. */
   get cost(): number {
     return this.#cost
+  }
+
+  /** Whether the time that this program takes may end it. */
+  get isTimed(): boolean {
+    return this.#state.isRepeated !== true
+  }
+
+  /** @throws {ProgramStopped} the program has taken too long since its first page. */
+  #lookAtTime(): void {
+    const nowMs = performance.now()
+    this.#firstPageAtMs ??= nowMs
+    if (nowMs - this.#firstPageAtMs < WALL_MS_BEFORE_CPU) return
+    const cpuMs = threadTimeMs()
+    this.#firstCpuMs ??= cpuMs
+    if (cpuMs - this.#firstCpuMs > CPU_MS_MAX) this.spend(Number.POSITIVE_INFINITY)
   }
 
   /** Counts work. @throws {ProgramStopped} the whole program has done too much. */
@@ -249,6 +273,7 @@ export class Space {
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
+      if (this.isTimed) this.#lookAtTime()
       const changed = [...this.#changed.keys()].filter(
         (key) => key.startsWith(prefix) && (from === null || key > from),
       )
