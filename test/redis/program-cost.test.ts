@@ -2,11 +2,13 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { asKey, asMillis } from '../../protocol/ids.ts'
+import type { Command } from '../../runtime/doors/redis/command.ts'
 import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
 import * as threadTime from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { LIMITS } from '../../runtime/doors/redis/settings.ts'
 import { Space } from '../../runtime/doors/redis/space.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -153,6 +155,22 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
   try {
     expect(walk({})).toThrow(TOO_MUCH)
     expect(walk({ isRepeated: true })).not.toThrow()
+  } finally {
+    vi.restoreAllMocks()
+  }
+})
+
+test('the replies that the door itself makes for a transaction have a bound', async () => {
+  const long = 'v'.repeat(LIMITS.outputBytesMax)
+  // COMMAND has some 20 KB, which would need thousands of requests and some seconds here.
+  vi.spyOn(COMMANDS.get('ping') as Required<Command>, 'now').mockImplementation((_, __, reply) =>
+    reply.text(long),
+  )
+  try {
+    const requests = ['CLIENT REPLY OFF', 'MULTI', 'PING', 'CLIENT SETNAME late', 'EXEC', 'CLIENT REPLY ON']
+    wire.send(Buffer.concat(requests.map((request) => encodeRequest(request.split(' ')))))
+    expect(await wire.reply()).toBe('+OK\r\n')
+    expect(await ask('CLIENT', 'GETNAME')).toBe('$-1\r\n')
   } finally {
     vi.restoreAllMocks()
   }

@@ -8,6 +8,7 @@ import { type Request, runTogether, runWithoutKeys, showReply } from '../program
 import { ReplyError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import type { Session } from '../session.ts'
+import { LIMITS } from '../settings.ts'
 
 /** EXEC has to compare all watched keys in one command. */
 const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
@@ -46,12 +47,14 @@ async function exec(session: Session): Promise<Answer> {
     if (replies === null) return reply.nullArray()
     const made = replies.values()
     reply.array(calls.length)
-    const startedAtMs = performance.now()
+    const [startedAtMs, begun] = [performance.now(), reply.length]
     for (const { command, args } of calls)
       door.answer(reply, () => {
         if (command.now === undefined) showReply(made.next().value ?? NOTHING, reply)
         else if (command.name === 'script' && performance.now() - startedAtMs > LOADING_MS_MAX)
           throw new ReplyError('ERR this transaction loads too many scripts at once')
+        else if (reply.length - begun > LIMITS.outputBytesMax)
+          throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
         else command.now(session, args, reply)
       })
   }
