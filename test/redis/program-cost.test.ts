@@ -175,3 +175,20 @@ test('the replies that the door itself makes for a transaction have a bound', as
     vi.restoreAllMocks()
   }
 })
+
+test('the time of a script counts while it gets its arguments', () => {
+  let nowMs = 0
+  vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 100))
+  const clocks = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
+  const { threadCpuUsage } = clocks
+  clocks.threadCpuUsage = () => ({ user: 1000 * nowMs, system: 0 })
+  const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
+  const reply = new ReplyWriter()
+  try {
+    COMMANDS.get('eval')?.run?.(new Space({} as ProcedureState), script, reply, { wallMs: asMillis(0) })
+    expect(Buffer.from(reply.written).toString()).toContain('has been stopped')
+  } finally {
+    clocks.threadCpuUsage = threadCpuUsage
+    vi.restoreAllMocks()
+  }
+})

@@ -81,6 +81,7 @@ function withSource(name: string, args: Args): Args | null {
 }
 
 function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): void {
+  const startedAtMs = performance.now()
   const source = args.text(1)
   remember(source)
   const given = keysGiven(args)
@@ -106,7 +107,6 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
   const lua = sharedInterpreter()
   const words = args.texts(3)
   const { cost } = space
-  const startedAtMs = performance.now()
   try {
     const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
     lua.run(script, call, reply)

@@ -48,6 +48,7 @@ const BYTES_PER_STEP_LOG2 = 4
 const WALL_MS_BEFORE_CPU = 100
 const WALL_MS_BETWEEN_LOOKS = 10
 const CPU_MS_MAX = 250
+const ALLOCATIONS_BETWEEN_LOOKS = 256
 
 /** The first byte of compiled code. */
 const COMPILED = '\x1b'
@@ -67,6 +68,7 @@ export class Machine {
   readonly #bounds: Bounds
   #words: Uint32Array
   #steps = 0
+  #allocations = 0
   /** When the processor's time is looked at next. */
   #looksAtMs = 0
   #cpuMs = Number.NaN
@@ -114,6 +116,8 @@ export class Machine {
       return 0
     }
     this.#steps -= STEPS_PER_ALLOCATION + (bytes >>> BYTES_PER_STEP_LOG2)
+    // No instruction runs while the compiler reads a script, or while its arguments are handed over.
+    if (++this.#allocations % ALLOCATIONS_BETWEEN_LOOKS === 0) this.#lookAtTime()
     return this.api.realloc(at, bytes)
   }
 
@@ -134,6 +138,10 @@ export class Machine {
 
   #count(): void {
     this.charge(STEPS_BETWEEN_CHECKS)
+    this.#lookAtTime()
+  }
+
+  #lookAtTime(): void {
     const nowMs = performance.now()
     if (nowMs < this.#looksAtMs) return
     this.#looksAtMs = nowMs + WALL_MS_BETWEEN_LOOKS
