@@ -192,3 +192,8 @@ test('the time of a script counts while it gets its arguments', () => {
     vi.restoreAllMocks()
   }
 })
+
+test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {
+  const prefixes = Array.from({ length: 100 }, (_, i) => ['PREFIX', `${'p'.repeat(50_000)}${i}.`])
+  expect(await ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
+})

@@ -9,6 +9,7 @@ import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */
 const PREFIXES_MAX = 1000
+const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
 /** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
 function modeOf(session: Session, args: Args): TrackingMode {
@@ -40,6 +41,8 @@ function modeOf(session: Session, args: Args): TrackingMode {
   const existing = session.tracking?.prefixes ?? []
   if (existing.length + prefixes.length > PREFIXES_MAX)
     throw new ReplyError(`ERR a connection has at most ${PREFIXES_MAX} prefixes`)
+  if ([...existing, ...prefixes].reduce((sum, { length }) => sum + length, 0) > PREFIX_BYTES_MAX)
+    throw new ReplyError(`ERR the prefixes of a connection have at most ${PREFIX_BYTES_MAX} bytes`)
   refuseOverlap(prefixes, existing)
   const all = [...new Set([...existing, ...prefixes])].sort()
   return { redirect, broadcast, prefixes: all, opt, noLoop: given.has('NOLOOP') }
@@ -48,7 +51,8 @@ function modeOf(session: Session, args: Args): TrackingMode {
 /** @throws {ReplyError} one of the prefixes is the beginning of another. */
 function refuseOverlap(provided: readonly string[], existing: readonly string[]): void {
   for (const [i, prefix] of provided.entries()) {
-    const overlaps = (other: string) => prefix.startsWith(other) || other.startsWith(prefix)
+    // For long texts, this is many times faster than `startsWith`.
+    const overlaps = (other: string) => prefix.slice(0, other.length) === other.slice(0, prefix.length)
     const old = existing.find((other) => other !== prefix && overlaps(other))
     const other = old ?? provided.slice(i + 1).find(overlaps)
     if (other === undefined) continue
