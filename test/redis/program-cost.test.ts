@@ -197,3 +197,8 @@ test('long prefixes of CLIENT TRACKING are refused before they are compared with
   const prefixes = Array.from({ length: 100 }, (_, i) => ['PREFIX', `${'p'.repeat(50_000)}${i}.`])
   expect(await ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
 })
+
+test('a program with a key that is too long is refused before its keys are compared', async () => {
+  const long = Array.from({ length: 1100 }, (_, i) => `{k}${i}`.padEnd(5000, '.'))
+  expect(await ask('SUNION', ...long)).toContain('5000 bytes')
+})

@@ -8,7 +8,7 @@ import { ANYBODY, type Principal } from '../../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import type { Call, Failure, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, asSeq, type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
-import { READ_BYTES_MAX } from '../../../protocol/limits.ts'
+import { KEY_BYTES_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
 import {
   answerBytesOf,
   CHANGED,
@@ -59,7 +59,7 @@ export class Program implements Call {
   constructor(given: readonly Request[], { protocol, principal }: Asker, watched: Watched = NOTHING_WATCHED) {
     const requests = completedAll(given)
     const keys = keysOfAll(requests)
-    this.keys = keys.length < 2 && watched.size === 0 ? keys : [...new Set([...keys, ...watched.keys()])]
+    this.keys = keys.length < 2 && watched.size === 0 ? keys : distinct([...keys, ...watched.keys()])
     this.requests = requests
     this.protocol = protocol
     this.user = principal
@@ -71,6 +71,15 @@ export class Program implements Call {
     const requests = this.requests.map(({ args }) => args)
     return encodeProgram(requests, { keys, protocol, watched, grants: user?.grants }).procedure
   }
+}
+
+/**
+ * Leaves out repeated keys. If one is too long, only that one is left, and the store refuses the program.
+ * So no work is spent on keys that cannot be valid.
+ */
+const distinct = (keys: readonly Key[]): readonly Key[] => {
+  const tooLong = keys.find(({ length }) => length > KEY_BYTES_MAX)
+  return tooLong === undefined ? [...new Set(keys)] : [tooLong]
 }
 
 function keysOfAll(requests: readonly Request[]): readonly Key[] {
@@ -134,17 +143,14 @@ export function runProgram(call: Call, state: ProcedureState): ProcedureOutcome 
 function decodeProgram({ keys, procedure }: Call): Omit<Program, keyof Call> {
   const reader = new FieldReader(procedure)
   const protocol = reader.byte() === 3 ? 3 : 2
-  const watched = new Map(
-    reader
-      .list((from) => [from.key(), from.count()] as const)
-      .map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]),
-  )
+  const versions = reader.list((from) => [from.key(), from.count()] as const)
   const requests = reader.list(readRequest)
   const grants = readGrants(reader)
   const given = new Set(keys)
   // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
-  if ([...watched.keys(), ...keysOfAll(requests)].some((key) => !given.has(key)))
+  if ([...versions.map(([key]) => key), ...keysOfAll(requests)].some((key) => !given.has(key)))
     throw new ReplyError('ERR a program may only use the keys that it names')
+  const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
   return { requests, protocol, watched, user: grants === null ? null : { ...ANYBODY, member: false, grants } }
 }
 
