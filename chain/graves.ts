@@ -13,6 +13,8 @@ const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
 /** Parts that are deleted in one go. */
 const PARTS_MAX = 8192
+/** A scan also reads the values of the parts, which must not fill the memory. */
+const PART_BYTES_MAX = 16 * 1024 * 1024
 const GRAVES_MAX = 1024
 
 /** Returns a grave for each collection whose root these writes delete or replace. */
@@ -36,14 +38,16 @@ export function gravesFor(writes: readonly Write[], newest: (key: Key) => Versio
  */
 export function deadKeys(store: CleanStore, isDirty: (key: Key) => boolean): Key[] {
   const dead: Key[] = []
+  let bytesMax = PART_BYTES_MAX
   for (const { key: grave } of store.scan({ prefix: GRAVES, after: null, limit: GRAVES_MAX })) {
     const limit = PARTS_MAX - dead.length
-    if (limit <= 0) break
-    const parts = store.scan({ prefix: partsIn(grave), after: null, limit })
+    if (limit <= 0 || bytesMax <= 0) break
+    const parts = store.scan({ prefix: partsIn(grave), after: null, limit, bytesMax })
+    for (const { key, value } of parts) bytesMax -= key.length + value.length
     const [first = { key: grave }] = parts
     if (isDirty(first.key)) continue
     for (const { key } of parts) dead.push(key)
-    if (parts.length < limit) dead.push(grave)
+    if (parts.length < limit && bytesMax > 0) dead.push(grave)
   }
   return dead
 }
