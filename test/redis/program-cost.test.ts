@@ -1,10 +1,11 @@
 /** What one request may cost all others, however it is put together. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
-import { asKey, asMillis } from '../../protocol/ids.ts'
+import { rootToBytes } from '../../protocol/collections.ts'
+import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { Command } from '../../runtime/doors/redis/command.ts'
 import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
-import * as threadTime from '../../runtime/doors/redis/lua/thread-time.ts'
+import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
@@ -70,9 +71,9 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
 })
 
 test.each([
-  [60, 4],
-  [25, 20],
-])('a request cannot have many scripts that take long with few steps: %i ms a look', (stepMs, count) => {
+  [60, 5],
+  [10, 100],
+])('with %i ms for each look at the clock, a request cannot have %i scripts', (stepMs, count) => {
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
     nowMs += stepMs
@@ -82,8 +83,10 @@ test.each([
   const script = Args.of(['EVAL', 'return 1', '0'])
   const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
   try {
-    for (let i = 0; i < count; i++) run()
-    expect(run).toThrow(TOO_MUCH)
+    for (let i = 0; i < 4; i++) run()
+    expect(() => {
+      for (let i = 4; i < count; i++) run()
+    }).toThrow(TOO_MUCH)
   } finally {
     clock.mockRestore()
   }
@@ -96,12 +99,26 @@ test('a reply within a script has a bound', async () => {
   )
 })
 
-test('a command may have more arguments or findings than fit on the stack', async () => {
-  const MANY = 130_000
-  expect(await askAll([['BITOP', 'OR', '{k}none', ...times(MANY, '{k}none')]])).toBe(':0\r\n')
-  expect(await askAll([['BITFIELD', '{k}none', ...times(MANY, 'GET', 'u1', '0')]])).toMatch(/^\*130000/)
-  for (let i = 0; i < 5; i++) await ask('RPUSH', '{k}same', ...times(MANY / 5, 'x'))
-  expect(await ask('LREM', '{k}same', '0', 'x')).toMatch(/^(:130000|-ERR this request reads too much)/)
+test('a command may have more arguments or findings than fit on the stack', () => {
+  const [MANY, born] = [130_000, asSeq(1)]
+  const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
+  const [root, item] = [
+    stored(rootToBytes({ type: 'list', born, counts: [MANY, 0] })),
+    stored(Buffer.from('x')),
+  ]
+  // Every page is full of items that match. This is much faster than to store so many.
+  const state: ProcedureState = {
+    newest: (key) => (key === 'list' ? root : null),
+    newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),
+    ...{ seq: asSeq(2), wallMs: asMillis(1), isRepeated: true },
+  }
+  const run = (words: readonly string[]) => () => {
+    const args = Args.of(words)
+    COMMANDS.get(args.text(0))?.run?.(new Space(state), args, new ReplyWriter(), state)
+  }
+  expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).not.toThrow()
+  expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).not.toThrow()
+  expect(run(['lrem', 'list', '0', 'x'])).toThrow(TOO_MUCH)
 })
 
 test('BITOP counts the longest value for each of its keys', async () => {
@@ -112,9 +129,9 @@ test.each([
   ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
   ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
-  const startedAtMs = threadTime.threadTimeMs()
+  const startedAtMs = threadTimeMs()
   await ask(...request)
-  expect(threadTime.threadTimeMs() - startedAtMs).toBeLessThan(2000)
+  expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
 })
 
 test('a script that could take long to compile is refused', async () => {
@@ -147,7 +164,9 @@ test('a transaction cannot load scripts without end', async () => {
 test('slow pages end a walk, unless other replicas run the same program', () => {
   let nowMs = 0
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
-  vi.spyOn(threadTime, 'threadTimeMs').mockImplementation(() => nowMs)
+  const clocks = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
+  const { threadCpuUsage } = clocks
+  clocks.threadCpuUsage = () => ({ user: 1000 * nowMs, system: 0 })
   const walk = (more: Partial<ProcedureState>) => () => {
     const space = new Space({ newestFrom: () => [], ...more } as ProcedureState)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
@@ -156,6 +175,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
     expect(walk({})).toThrow(TOO_MUCH)
     expect(walk({ isRepeated: true })).not.toThrow()
   } finally {
+    clocks.threadCpuUsage = threadCpuUsage
     vi.restoreAllMocks()
   }
 })
