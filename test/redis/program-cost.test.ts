@@ -203,10 +203,10 @@ test('the time of a script counts while it gets its arguments', () => {
   const { threadCpuUsage } = clocks
   clocks.threadCpuUsage = () => ({ user: 1000 * nowMs, system: 0 })
   const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
-  const reply = new ReplyWriter()
+  const space = new Space({} as ProcedureState)
   try {
-    COMMANDS.get('eval')?.run?.(new Space({} as ProcedureState), script, reply, { wallMs: asMillis(0) })
-    expect(Buffer.from(reply.written).toString()).toContain('has been stopped')
+    const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
+    expect(run).toThrow('has been stopped')
   } finally {
     clocks.threadCpuUsage = threadCpuUsage
     vi.restoreAllMocks()
