@@ -8,38 +8,24 @@ import type { Principal } from '../../../protocol/access.ts'
 import { remoteText } from '../../../protocol/address.ts'
 import type { Key, Seq } from '../../../protocol/ids.ts'
 import { tlsSpeakerIn } from '../../../transport/tls-mistakes.ts'
-import { type Answer, type Command, fullName, isTask, isWrite, keysOf } from './command.ts'
+import { type Answer, type Command, isTask, isWrite, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
 import type { Door } from './door.ts'
 import { MultiState } from './multi-state.ts'
 import { asOperation, runTogether, runWithoutKeys, showReply } from './program.ts'
 import { ReadRuns } from './read-runs.ts'
-import { commandOf } from './registry.ts'
+import { commandOf, refuseWhileSubscribed } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
-import { type Args, RequestReader } from './request-reader.ts'
-import { isSubscribed, type Session, type Subscriptions } from './session.ts'
+import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
+import type { Session, Subscriptions } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Slice } from './slice.ts'
 import { isTracked, type TrackingMode } from './tracking.ts'
 import { type FallenBack, WriteQueue } from './write-queue.ts'
 
-/** Sends the replies once there are so many bytes, before it writes further ones. */
-const FLUSH_BYTES = 64 * 1024
-/** The socket is not read further while so many bytes of requests wait. */
-const INPUT_PAUSE_BYTES = 64 * 1024
-/**
- * The same limit while the client does not read its replies. Some clients send a whole pipeline before they
- * read the first reply; with a small limit, the client and the door would wait for each other.
- */
-const PIPELINE_BYTES_MAX = 64 * 1024 * 1024
-/** A client above that limit is disconnected if it reads nothing for so long. */
-const DEADLOCK_MS = 30_000
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
-
-/** Recognizes an HTTP request. A web page may send one from a reader's browser. */
-const isBrowsers = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))
 
 export class Connection implements Session {
   readonly id: number
@@ -216,7 +202,7 @@ export class Connection implements Session {
   #loop(reply: ReplyWriter): void {
     for (;;) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
-      if (reply.length > FLUSH_BYTES) this.#flush(reply)
+      if (reply.length > LIMITS.flushBytes) this.#flush(reply)
       if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // until `drain`
       if (this.#slice.isOver) return this.#rest()
       if (this.#reads.hasMore || this.#writes.hasMore) continue
@@ -286,8 +272,7 @@ export class Connection implements Session {
 
   #endIfBroken(reply: ReplyWriter): void {
     if (this.#broken === null || !this.#isIdle) return
-    const { statistics } = this.door
-    statistics.protocolErrors++
+    this.door.statistics.protocolErrors++
     this.door.refuse(reply, `ERR Protocol error: ${this.#broken}`)
     this.door.onProtocolError(this.remote, this.#broken)
     this.end()
@@ -298,9 +283,7 @@ export class Connection implements Session {
     return this.#reads.isEmpty && this.#writes.isEmpty && !this.#task
   }
 
-  /**
-   * Writes the replies that are known, and asks the store. @returns false if the next request has to wait.
-   */
+  /** Writes the known replies, and asks the store. @returns false if the next request has to wait. */
   #advance(reply: ReplyWriter): boolean {
     if (this.#answer !== null) {
       const answer = this.#answer
@@ -317,20 +300,19 @@ export class Connection implements Session {
 
   /** Carries out a request or sends it on its way. @returns false if it has to wait for those before it. */
   #take(args: Args, reply: ReplyWriter): boolean {
-    const { statistics } = this.door
     let atOnce = false
     try {
       const command = commandOf(args)
       this.door.admit(this, command, args)
       atOnce = MultiState.isAtOnce(command)
-      this.#refuseWhileSubscribed(command, args)
+      refuseWhileSubscribed(this, command, args)
       if (this.multi.isOpen && !atOnce)
         return this.#isIdle && this.multi.queue(this, { command, args: args.keep() }, reply)
       const done =
         command.now !== undefined || command.task !== undefined
           ? this.#alone(command, args, reply)
           : this.#store(command, args, reply)
-      if (done) statistics.commands++
+      if (done) this.door.statistics.commands++
       if (done && this.lastCommand !== command.name) this.lastCommand = command.name
       if (done && this.caching !== null && command.name !== 'client') this.caching = null
       return done
@@ -343,7 +325,7 @@ export class Connection implements Session {
         return true
       }
       if (!atOnce) this.multi.spoil()
-      statistics.commands++
+      this.door.statistics.commands++
       this.door.refuse(reply, error.message)
       return true
     }
@@ -353,15 +335,6 @@ export class Connection implements Session {
     if (!message.startsWith('MOVED ') || !this.#writes.refuseNext(message)) return false
     this.door.statistics.commands++
     return true
-  }
-
-  /** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
-  #refuseWhileSubscribed(command: Command, args: Args): void {
-    if (this.protocol === 3 || !isSubscribed(this)) return
-    if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
-    throw new ReplyError(
-      `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
-    )
   }
 
   #alone(command: Command, args: Args, reply: ReplyWriter): boolean {
@@ -475,10 +448,11 @@ export class Connection implements Session {
     }
     const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
     const blocked = this.#held !== null || !this.#isIdle || this.#resting || isUnread
-    const pause = this.#ending || (blocked && bytes > (isUnread ? PIPELINE_BYTES_MAX : INPUT_PAUSE_BYTES))
+    const bytesMax = isUnread ? LIMITS.pipelineBytesMax : LIMITS.inputPauseBytes
+    const pause = this.#ending || (blocked && bytes > bytesMax)
     if (pause === this.#paused) return
     this.#paused = pause
-    this.#socket.setTimeout(pause && isUnread ? DEADLOCK_MS : 0)
+    this.#socket.setTimeout(pause && isUnread ? LIMITS.deadlockMs : 0)
     if (pause) this.#socket.pause()
     else this.#socket.resume()
   }

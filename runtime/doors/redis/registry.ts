@@ -1,6 +1,6 @@
 /** All commands by name. */
 
-import { type Command, checkArity } from './command.ts'
+import { type Command, checkArity, fullName } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
 import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
 import { BIT_COMMANDS } from './commands/bits.ts'
@@ -26,6 +26,7 @@ import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
+import { isSubscribed, type Session } from './session.ts'
 
 export const COMMANDS: ReadonlyMap<string, Command> = new Map(
   [
@@ -113,4 +114,13 @@ function unknown(args: Args): string {
   for (let i = 1; i < args.count && shown.length < NAME_SHOWN; i++)
     shown += `'${shownText(args.text(i), NAME_SHOWN - shown.length)}' `
   return `ERR unknown command '${shownText(args.text(0), NAME_SHOWN)}', with args beginning with: ${shown}`
+}
+
+/** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
+export function refuseWhileSubscribed(session: Session, command: Command, args: Args): void {
+  if (session.protocol === 3 || !isSubscribed(session)) return
+  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
+  throw new ReplyError(
+    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  )
 }

@@ -391,3 +391,6 @@ function singleQuoted(line: string, start: number): Quoted | null {
   }
   return null
 }
+
+/** Recognizes an HTTP request. A web page may send one from a reader's browser. */
+export const isBrowsers = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))

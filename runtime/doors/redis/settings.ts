@@ -20,6 +20,17 @@ export const LIMITS = {
   /** Values read for replies, and replies that wait for a commit, of all connections together. */
   heldRepliesBytesMax: 256 * 1024 * 1024,
   trackedBytesMax: 256 * 1024 * 1024,
+  /** A connection sends its replies once it has so many bytes of them, before it writes further ones. */
+  flushBytes: 64 * 1024,
+  /** A socket is not read further while so many bytes of its requests wait. */
+  inputPauseBytes: 64 * 1024,
+  /**
+   * This limit applies instead while the client does not read its replies. Some clients send a whole pipeline
+   * before they read the first reply; with a small limit, the client and the door would wait for each other.
+   */
+  pipelineBytesMax: 64 * 1024 * 1024,
+  /** A client above that limit is disconnected if it reads nothing for so long. */
+  deadlockMs: 30_000,
   /** The requests of a connection wait while it has so many unread bytes of replies. */
   outputPauseBytes: 1024 * 1024,
   /** A subscriber with so many unread bytes of messages is disconnected. */
