@@ -16,6 +16,7 @@ import { DoorTimes, kindOfRead, kindOfWrite } from './door-times.ts'
 import type { Outgoing } from './outgoing.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 import type { HostedReplica } from './replica-host.ts'
+import type { SlowHolders } from './slow-holders.ts'
 
 /** Longest client-supplied chain name that we repeat in an error. */
 const NAME_SHOWN = 64
@@ -58,6 +59,7 @@ export class ClientDoor {
   readonly #outgoing: Outgoing
   readonly #status: () => unknown
   readonly #beginDelegating: () => boolean
+  readonly #slowHolders: SlowHolders
   #statusOfTurn: string | null = null
 
   constructor(options: {
@@ -67,12 +69,14 @@ export class ClientDoor {
     status: () => unknown
     /** Called before a client may answer reads by itself. @returns whether it may. */
     beginDelegating: () => boolean
+    slowHolders: SlowHolders
   }) {
     this.#view = options.view
     this.#hosts = options.hosts
     this.#outgoing = options.outgoing
     this.#status = options.status
     this.#beginDelegating = options.beginDelegating
+    this.#slowHolders = options.slowHolders
   }
 
   get pendingCount(): number {
@@ -100,7 +104,7 @@ export class ClientDoor {
         const kind = kindOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
-        const delegates = message.delegate === true && this.#mayDelegate(principal, command)
+        const delegates = message.delegate === true && this.#mayDelegate(client, principal, command)
         host.step(delegates ? { ...event, holder: { client, call } } : event)
         return
       }
@@ -134,17 +138,21 @@ export class ClientDoor {
    * A write waits for the clients that answer reads of its key by themselves. So whoever may only read could
    * keep writers waiting, and gets no delegation.
    */
-  #mayDelegate(principal: Principal, command: ReadCommand): boolean {
-    const keys = keysOfCommand(command)
-    return keys.every((key) => mayOver(principal, 'write', key)) && this.#beginDelegating()
+  #mayDelegate(client: string, principal: Principal, command: ReadCommand): boolean {
+    if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
+    return (
+      (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#beginDelegating()
+    )
   }
 
   #onReturned(client: string, { call, chain, key }: ClientMessage & { type: 'returned' }): void {
+    this.#slowHolders.returned({ client, call })
     this.#hosts.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
   }
 
   /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
   recall({ client, call }: Holder, chain: ChainId, key: Key): void {
+    this.#slowHolders.recalled({ client, call })
     this.#outgoing.toClient(client, { type: 'recall', call, chain, key })
   }
 

@@ -38,6 +38,7 @@ import {
   type MakeHost,
   ReplicaHost,
 } from './replica-host.ts'
+import { SlowHolders } from './slow-holders.ts'
 import { Ticker } from './ticker.ts'
 import { Turn, type TurnPhase } from './turn.ts'
 import { ValueFanOut } from './value-fan-out.ts'
@@ -107,15 +108,16 @@ export class DataServer {
     this.#configurations = new KnownConfigurations(this.view, ports.memory)
     this.local = new LocalCalls(this.#hosts, this.view)
     this.doorTimes.set('redis', this.local.times)
+    const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
     this.#door = new ClientDoor({
       view: this.view,
       hosts: this.#hosts,
       outgoing: this.#outgoing,
       status: () => this.status(),
       beginDelegating: () => this.#beginDelegating(),
+      slowHolders: new SlowHolders(delegationMs, () => ports.clock.nowMs()),
     })
     // The clients of the life before may still answer reads by themselves.
-    const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
     if (ports.memory?.delegated === true) this.#delegatedUntilMs = ports.clock.nowMs() + delegationMs
     this.doorTimes.set('native', this.#door.times)
     const { wal, records } = ports.openWal({
