@@ -1,7 +1,7 @@
 /**
  * Keeps one user from holding up the writes of everybody. A write waits until the delegations of its keys
  * have been returned, and all later writes of the chain wait behind it. So a user who returns one late, or
- * never, gets no new ones for a while. That user's reads are then answered by the replica, as without a cache.
+ * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
  */
 import type { Holder } from '../../chain/delegations.ts'
 
