@@ -21,6 +21,11 @@ export interface ClusterShape {
   readonly plainClients: number
   /** Share of the clients that answer reads by themselves for which they have a delegation. */
   readonly cachingClients: number
+  /**
+   * Whether clients that cache have the cluster's secret. A mere user gets no delegation for a while after a
+   * lost recall, which hides what its client would do with one.
+   */
+  readonly trustedCaches: boolean
   /** How long a delegation lasts. A longer one shows more often what happens while it lasts. */
   readonly delegationMs: number
   /** Share of the requests to return a delegation that a client never hears. */
@@ -74,6 +79,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   thinkMs: [5, 50],
   plainClients: 0,
   cachingClients: 0,
+  trustedCaches: false,
   delegationMs: 1_000,
   lostRecalls: 0,
   echoShare: 0,

@@ -208,6 +208,7 @@ export class SimCluster extends World {
       diskModel: this.diskModel,
       coordinators: this.coordinatorNames,
       ...{ sessionTimeoutMs, durability, codec, multiplies },
+      trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { makeHost: this.copies.makeHost, batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeReplica === undefined ? {} : { makeHost: makeReplica }),
       settings: {

@@ -104,6 +104,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     thinkMs: rng.pick([HASTE, [10, 300], [20, 600], [50, 1500]] as const),
     plainClients: rng.pick([0, 0.25, 1]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
+    trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 4_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),

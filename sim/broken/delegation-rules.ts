@@ -35,7 +35,7 @@ export const DELEGATION_RULES = {
       file: 'client/core/delegated-reads.ts',
       find: ' && known.recalls === recalls',
       replace: '',
-      noticed: { by: 14, within: 100 },
+      noticed: { by: 101, within: 400 },
     },
   },
   'restart-forgets-delegations': {
@@ -44,7 +44,7 @@ export const DELEGATION_RULES = {
       file: 'runtime/server/data-server.ts',
       find: 'ports.memory?.delegated === true',
       replace: 'ports.memory?.delegated === undefined',
-      noticed: { by: 150, within: 400 },
+      noticed: { by: 160, within: 400 },
       faults: 'crash',
     },
   },

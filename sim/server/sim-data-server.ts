@@ -1,4 +1,5 @@
 import type { Replica } from '../../chain/state.ts'
+import { MEMBER } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
@@ -63,6 +64,8 @@ interface SimDataServerOptions {
   readonly batchDelayMs?: number
   /** True: messages and log records are encoded and decoded. Default: false. */
   readonly codec?: boolean
+  /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
+  readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
 }
 
@@ -376,7 +379,8 @@ export class SimDataServer {
     const guessed = borrowed(this.#guesses, message)
     if (guessed !== null)
       server.incoming.onBatch(INTRUDER, { type: 'client', messages: [guessed] }, userNamed(INTRUDER))
-    server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, userNamed(client))
+    const principal = this.#options.trustsClients === true ? MEMBER : userNamed(client)
+    server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
   }
 
   #carrier(transport: SimTransport): Carrier {
