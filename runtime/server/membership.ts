@@ -41,8 +41,9 @@ interface Life {
   /** Why the coordinators refused the last write, which was already logged. */
   refusal: string | null
   readonly watched: Set<string>
-  /** The newest report of each chain, and those of them that the coordinators have yet to confirm. */
+  /** The newest report of each chain. A new connection repeats all of them. */
   readonly newestReports: Map<ChainId, ReplicaReport>
+  /** The reports that the coordinators have yet to confirm. */
   readonly reports: Map<ChainId, ReplicaReport>
   readonly reporting: Set<ChainId>
 }

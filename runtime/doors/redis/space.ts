@@ -285,7 +285,7 @@ export class Space {
       const items = stored.filter(({ key }) => !this.#changed.has(key))
       for (const key of changed) {
         const now = this.#changed.get(key) ?? null
-        // What lies behind the last stored item belongs to a later page.
+        // A changed item behind the last stored one belongs to a later page.
         if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
       }
       if (items.length > 0 || last === null)

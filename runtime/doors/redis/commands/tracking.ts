@@ -51,7 +51,7 @@ function modeOf(session: Session, args: Args): TrackingMode {
 /** @throws {ReplyError} one of the prefixes is the beginning of another. */
 function refuseOverlap(provided: readonly string[], existing: readonly string[]): void {
   for (const [i, prefix] of provided.entries()) {
-    // For long texts, this is many times faster than `startsWith`.
+    // This comparison is many times faster than `startsWith` where the texts are long.
     const overlaps = (other: string) => prefix.slice(0, other.length) === other.slice(0, prefix.length)
     const old = existing.find((other) => other !== prefix && overlaps(other))
     const other = old ?? provided.slice(i + 1).find(overlaps)
