@@ -51,6 +51,8 @@ export class StoreFile {
       maxDbs: 4,
       separateFlushed: true,
       eventTurnBatching: false, // it would make a promise of its own, whose rejection nobody can catch
+      // The writing thread begins when a batch is whole. Before, it would compete with this one for a core.
+      ...{ batchStartThreshold: Number.POSITIVE_INFINITY },
       encoding: 'binary',
       keyEncoder: PHYSICAL_KEY_ENCODER,
     })
