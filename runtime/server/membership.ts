@@ -17,13 +17,13 @@ import {
   PATHS,
   reasonFromJson,
   registrationFromJson,
-  reportPath,
   serverPath,
 } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import { Lease } from './lease.ts'
 import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
 import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
+import { Reports } from './reports.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
@@ -41,11 +41,7 @@ interface Life {
   /** Why the coordinators refused the last write, which was already logged. */
   refusal: string | null
   readonly watched: Set<string>
-  /** The newest report of each chain. A new connection repeats all of them. */
-  readonly newestReports: Map<ChainId, ReplicaReport>
-  /** The reports that the coordinators have yet to confirm. */
-  readonly reports: Map<ChainId, ReplicaReport>
-  readonly reporting: Set<ChainId>
+  readonly reports: Reports
 }
 
 export class Membership {
@@ -99,9 +95,13 @@ export class Membership {
       complained: false,
       refusal: null,
       watched: new Set(),
-      newestReports: new Map(),
-      reports: new Map(),
-      reporting: new Set(),
+      reports: new Reports({
+        client,
+        server: this.#server.id,
+        ports: this.#ports,
+        isCurrent: () => this.#isCurrent(life),
+        onError: (error) => isGone(error) || this.#onRefused(life, error),
+      }),
     }
     this.#life = life
     client.onState((state) => {
@@ -118,7 +118,7 @@ export class Membership {
     this.#watch(life)
     this.#inBackground(life.registered ? this.#renew(life) : this.#register(life))
     // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
-    for (const [chain, report] of life.newestReports) this.report(chain, report)
+    life.reports.repeatAll()
     life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () =>
       this.#inBackground(this.#renew(life)),
     )
@@ -275,7 +275,7 @@ export class Membership {
         { type: 'setData', path: this.#path, data: this.#registration(life) },
       ])
       this.#renewed(life, sentAt)
-      for (const chain of life.reports.keys()) this.#inBackground(this.#sendReport(life, chain))
+      life.reports.repeatUnconfirmed()
     } catch (error) {
       if (isGone(error)) return
       if (codeOf(error) !== 'NO_NODE') return this.#onRefused(life, error)
@@ -410,47 +410,7 @@ export class Membership {
 
   /** Tells the manager where a replica stands. The newest report replaces the earlier ones. */
   report(chain: ChainId, report: ReplicaReport): void {
-    const life = this.#life
-    if (life === null || report.incarnation !== life.incarnation) return
-    life.newestReports.set(chain, report)
-    life.reports.set(chain, report)
-    this.#inBackground(this.#sendReport(life, chain))
-  }
-
-  async #sendReport(life: Life, chain: ChainId): Promise<void> {
-    if (life.reporting.has(chain)) return
-    life.reporting.add(chain)
-    try {
-      for (;;) {
-        const report = life.reports.get(chain)
-        if (report === undefined || !this.#isCurrent(life)) return
-        await this.#writeReport(life, reportPath(chain, this.#server.id), JSON.stringify(report))
-        if (life.reports.get(chain) === report) life.reports.delete(chain)
-      }
-    } catch (error) {
-      if (!isGone(error)) this.#onRefused(life, error) // sent again with the next renewal
-    } finally {
-      life.reporting.delete(chain)
-    }
-  }
-
-  async #writeReport(life: Life, path: string, json: string): Promise<void> {
-    for (;;) {
-      try {
-        const stat = await life.client.exists(path)
-        if (stat === null) await life.client.create(path, json, { ephemeral: true })
-        else if (stat.ephemeralOwner === life.client.session.sessionId)
-          await life.client.setData(path, json, stat.version)
-        else await life.client.delete(path, stat.version) // it was made by an earlier life
-        if (stat === null || stat.ephemeralOwner === life.client.session.sessionId) return
-      } catch (error) {
-        const code = codeOf(error)
-        if (code === 'NO_NODE')
-          await this.#pause(100) // the manager creates the parent
-        else if (code !== 'NODE_EXISTS' && code !== 'BAD_VERSION') throw error
-      }
-      if (!this.#isCurrent(life)) return
-    }
+    if (report.incarnation === this.#life?.incarnation) this.#life.reports.send(chain, report)
   }
 
   #pause(ms: number): Promise<void> {
