@@ -33,6 +33,7 @@ import type { ControlPorts } from '../control-ports.ts'
 import { closeTree } from './close-tree.ts'
 import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
 import { Election } from './election.ts'
+import { Pace } from './pace.ts'
 import { stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
 import { ownPart, TreeMirror } from './tree-mirror.ts'
@@ -81,8 +82,6 @@ export interface Manager {
 }
 
 const ROUND_EVERY_MS = 250
-/** Changes within this time are planned for together. */
-const GATHER_MS = 10
 /**
  * A manager that only waits for changes looks this many times less often, because it is told of each change.
  */
@@ -123,11 +122,9 @@ export class ManagerLoop implements Manager {
   #term: Term | null = null
   /** The cluster that this manager began with: it manages no other one, and founds no second one. */
   #clusterId: string | null = null
-  #stopped = false
+  readonly #pace: Pace
   /** True: something may have changed that this session was not told of, because it was cut off or is new. */
   #isBehind = true
-  #woken = false
-  #wake: () => void = () => {}
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
   #lastChange: string | null = null
@@ -138,6 +135,7 @@ export class ManagerLoop implements Manager {
     this.#options = options
     this.#ports = ports
     this.#log = ports.logger
+    this.#pace = new Pace(ports.timers)
     this.#client = this.#openSession()
     // Coordinator errors end a round. Anything else is a bug, an invariant's violation above all.
     this.#done = this.#run().catch(ports.onBug)
@@ -169,8 +167,7 @@ export class ManagerLoop implements Manager {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#wakeUp()
+    this.#pace.stop()
     await this.#client.close()
     await this.#done
   }
@@ -181,23 +178,14 @@ export class ManagerLoop implements Manager {
       if (this.#term?.office) this.#log.warn('the session expired: no longer the manager')
       this.#term = null
     }
-    this.#wakeUp()
-  }
-
-  #wakeUp(): void {
-    this.#woken = true
-    this.#wake()
+    this.#pace.wakeUp()
   }
 
   async #run(): Promise<void> {
-    const { timers } = this.#ports
     const { roundEveryMs = ROUND_EVERY_MS } = this.#options
-    while (!this.#stopped) {
+    while (!this.#pace.isStopped) {
       const until = await this.#tryRound()
-      const gatheredMs = timers.nowMs() + GATHER_MS
-      await this.#untilWoken(until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
-      await this.#pause(gatheredMs - timers.nowMs())
-      this.#woken = false
+      await this.#pace.untilNextRound(until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
     }
   }
 
@@ -229,25 +217,8 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  #untilWoken(ms: number): Promise<void> {
-    if (this.#stopped || this.#woken) return DONE
-    return new Promise((resolve) => {
-      const timer = this.#ports.timers.after(ms, resolve)
-      this.#wake = () => {
-        timer.cancel()
-        resolve()
-      }
-    })
-  }
-
-  #pause(ms: number): Promise<void> {
-    if (this.#stopped || ms <= 0) return DONE
-    return new Promise((resolve) => {
-      this.#ports.timers.after(ms, resolve)
-    })
-  }
-
   async #round(): Promise<Until> {
+    this.#pace.isUrgent = false
     this.#term ??= this.#newTerm()
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
@@ -306,7 +277,7 @@ export class ManagerLoop implements Manager {
   }
 
   #newTerm(): Term {
-    const onChange = () => this.#wakeUp()
+    const onChange = this.#pace.wakeUp
     const client = this.#client
     const election = new Election({ client, path: PATHS.manager, name: this.#options.name, onChange })
     const mirror = new TreeMirror(client, onChange)
@@ -326,7 +297,7 @@ export class ManagerLoop implements Manager {
     const found = await readCluster(this.#client, () => {
       hasChanged = true
       term.isClusterStale = true
-      this.#wakeUp()
+      this.#pace.wakeUp()
     })
     const known = this.#clusterId
     if (found === null) {
@@ -368,9 +339,9 @@ export class ManagerLoop implements Manager {
       `the coordinators serve cluster "${other}", and this manager has managed cluster "${known}": it does nothing there. To manage that one, restart this manager`,
     )
     await this.#client.close()
-    await this.#pause(OTHER_CLUSTER_MS)
+    await this.#pace.pause(OTHER_CLUSTER_MS)
     this.#term = null
-    if (!this.#stopped) this.#client = this.#openSession()
+    if (!this.#pace.isStopped) this.#client = this.#openSession()
     return null
   }
 
@@ -387,6 +358,8 @@ export class ManagerLoop implements Manager {
     const view = { ...tree, options: cluster.options, nowMs, electedAtMs: asMillis(office.electedAtMs) }
     const next = plan(view, office.state)
     this.#tell(next)
+    this.#pace.isUrgent =
+      next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
     // All at once: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
       ...next.proposals.map((proposal) => this.#write(proposal, cluster)),

@@ -1,0 +1,55 @@
+import type { Timers } from '../../protocol/timers.ts'
+
+/** Changes within this time are planned for together. */
+const GATHER_MS = 10
+
+/** Decides when the manager begins its next round: soon after a change, or when some time has passed. */
+export class Pace {
+  /** Whether clients wait for the next decision, so that no time is spent on gathering changes. */
+  isUrgent = false
+  readonly #timers: Timers
+  #isStopped = false
+  #isWoken = false
+  #wake: () => void = () => {}
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  /** Notes a change. It may come at any time, also during a round. */
+  readonly wakeUp = (): void => {
+    this.#isWoken = true
+    this.#wake()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.wakeUp()
+  }
+
+  /** Resolves after the next change, and at the latest after `ms`. */
+  async untilNextRound(ms: number): Promise<void> {
+    const gatheredMs = this.#timers.nowMs() + (this.isUrgent ? 0 : GATHER_MS)
+    if (!this.#isWoken) await this.#untilWoken(ms)
+    await this.pause(gatheredMs - this.#timers.nowMs())
+    this.#isWoken = this.#isStopped
+  }
+
+  #untilWoken(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#timers.after(ms, resolve)
+      this.#wake = () => {
+        timer.cancel()
+        resolve()
+      }
+    })
+  }
+
+  async pause(ms: number): Promise<void> {
+    if (!this.#isStopped && ms > 0) await new Promise<void>((resolve) => this.#timers.after(ms, resolve))
+  }
+}
