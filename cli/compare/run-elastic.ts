@@ -35,7 +35,8 @@ export async function runElastic(options: {
       redis:
         missing === null
           ? {
-              ...(await reshardRedis(ground('one to four masters of Redis Cluster'))),
+              durable: await reshardRedis(ground('one to four masters of Redis Cluster, durable'), 'durable'),
+              relaxed: await reshardRedis(ground('one to four masters of Redis Cluster, relaxed'), 'relaxed'),
               version: versionText(redisVersion()),
             }
           : null,

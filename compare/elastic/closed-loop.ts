@@ -39,8 +39,15 @@ export async function fill(store: Store, keys: number): Promise<void> {
 /**
  * Lets half of the clients read random keys, and the others write them, for as long as `deed` takes.
  * Operations that are under way at its end count, too.
+ *
+ * @param counts - whether the operations on a key enter the rates and times. Errors always count.
  */
-export async function during(store: Store, keys: number, deed: () => Promise<unknown>): Promise<Period> {
+export async function during(
+  store: Store,
+  keys: number,
+  deed: () => Promise<unknown>,
+  counts: (key: string) => boolean = () => true,
+): Promise<Period> {
   const [reads, writes] = [build(), build()]
   let [isOver, errors] = [false, 0]
   const work = async (isReader: boolean) => {
@@ -50,7 +57,7 @@ export async function during(store: Store, keys: number, deed: () => Promise<unk
       const answer = await (isReader ? store.get(key) : store.put(key, VALUE)).catch(() => sleep(1, null))
       const times = isReader ? reads : writes
       if (answer === null) errors++
-      else times.recordValue(Math.ceil((performance.now() - begunMs) * 1000))
+      else if (counts(key)) times.recordValue(Math.ceil((performance.now() - begunMs) * 1000))
     }
   }
   const begunMs = performance.now()

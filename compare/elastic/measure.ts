@@ -1,14 +1,13 @@
 /** Grows clusters under load: ours by replicas and by chains, and Redis Cluster by masters. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster } from 'ioredis'
 import { connect } from '../../client/index.ts'
-import { asChainId, asKey } from '../../protocol/ids.ts'
-import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import { asKey, type ChainId } from '../../protocol/ids.ts'
+import { rangesHave, SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import { type LocalCluster, startLocalCluster } from '../../runtime/processes/local-cluster.ts'
 import { LocalOperator } from '../../runtime/processes/local-operator.ts'
 import { builtFile } from '../systems/own-program.ts'
 import { during, fill, keyAt, type Period, type Store } from './closed-loop.ts'
-import { COPIES, SHARDS, startRedisShards } from './redis-shards.ts'
+import { COPIES, openIoredis, SHARDS, startRedisShards, waitingWriters } from './redis-shards.ts'
 
 export interface Ground {
   /** An empty directory. */
@@ -26,12 +25,18 @@ export interface Growth {
 
 export interface Resharding extends Growth {
   readonly keysMoved: number
-  /** Single moves of `SLOTS_OF_A_MOVE` slots afterwards. */
+}
+
+export interface ChainGrowth {
+  readonly cold: Resharding
+  readonly shrinking: Period
+  readonly warm: Resharding
+  /** Single moves of `SLOTS_OF_A_MOVE` slots afterwards. Only the keys of these slots count. */
   readonly moves: readonly Period[]
 }
 
 const REPLICAS_MAX = 5
-const MOVES = 5
+const MOVES = 7
 export const SLOTS_OF_A_MOVE = 512
 
 const calm = (store: Store, { keys, calmMs }: Ground) => during(store, keys, () => sleep(calmMs))
@@ -51,32 +56,54 @@ export const addReplicas = (ground: Ground): Promise<Growth[]> =>
     return joins
   })
 
-export const addChains = (ground: Ground, client: 'native' | 'ioredis'): Promise<Resharding> =>
+/**
+ * Grows from one chain to four, shrinks again, and grows once more. The first time, a server that was a spare
+ * runs code that Node.js has not compiled yet.
+ */
+export const addChains = (ground: Ground, client: 'native' | 'ioredis'): Promise<ChainGrowth> =>
   withCatenary(ground, { servers: SHARDS, replication: COPIES }, (cluster, operator) => {
-    const done = (order: Promise<void>) => order.then(() => operator.untilSlotsRest())
+    let chains: readonly ChainId[] = []
+    const scale = (count: number) => async () => {
+      chains = await operator.scaleChains(count)
+      await operator.untilSlotsRest()
+    }
     const measure = async (store: Store) => {
-      const growth = await grow(store, ground, () => done(operator.scaleChains(SHARDS)))
-      const moves: Period[] = []
-      for (let i = 0; i < MOVES && client === 'native'; i++) {
-        const slots = [[i * SLOTS_OF_A_MOVE, (i + 1) * SLOTS_OF_A_MOVE - 1]] as const
-        moves.push(
-          await during(store, ground.keys, () => done(operator.moveSlots({ to: asChainId('c1'), slots }))),
-        )
-      }
-      return { ...growth, moves, keysMoved: keysIn(ground, (slot) => slot >= SLOT_COUNT / SHARDS) }
+      const keysMoved = keysIn(ground, (slot) => slot >= SLOT_COUNT / SHARDS)
+      const cold = { ...(await grow(store, ground, scale(SHARDS))), keysMoved }
+      const shrinking = await during(store, ground.keys, scale(1))
+      await operator.untilChains(1)
+      const warm = { ...(await grow(store, ground, scale(SHARDS))), keysMoved }
+      const [, to] = chains
+      const moves =
+        client === 'native' && to !== undefined ? await moveSingly(store, ground, operator, to) : []
+      return { cold, shrinking, warm, moves }
     }
     return client === 'native' ? withNative(cluster, measure) : withIoredis(cluster.redisPort('n1'), measure)
   })
 
-export async function reshardRedis(ground: Ground): Promise<Resharding> {
-  const redis = await startRedisShards(ground.directory)
+async function moveSingly(store: Store, ground: Ground, operator: LocalOperator, to: ChainId) {
+  const moves: Period[] = []
+  for (let first = 0; moves.length < MOVES; first += SLOTS_OF_A_MOVE) {
+    const slots = [[first, first + SLOTS_OF_A_MOVE - 1]] as const
+    const move = () => operator.moveSlots({ to, slots }).then(() => operator.untilSlotsRest())
+    moves.push(await during(store, ground.keys, move, (key) => rangesHave(slots, slotOf(asKey(key)))))
+  }
+  return moves
+}
+
+/** @param durability - `durable`: a write waits for the master's disk and for both replicas. */
+export async function reshardRedis(ground: Ground, durability: 'durable' | 'relaxed'): Promise<Resharding> {
+  const redis = await startRedisShards(ground.directory, durability)
+  const writers = durability === 'durable' ? waitingWriters(redis.port) : null
   try {
-    return await withIoredis(redis.port, async (store) => {
-      await fill(store, ground.keys)
+    return await withIoredis(redis.port, async (plain) => {
+      await fill(plain, ground.keys)
+      const store = { get: plain.get, put: writers?.put ?? plain.put }
       const keysMoved = keysIn(ground, (slot) => slot < SLOT_COUNT - SLOT_COUNT / SHARDS)
-      return { ...(await grow(store, ground, redis.reshard)), moves: [], keysMoved }
+      return { ...(await grow(store, ground, redis.reshard)), keysMoved }
     })
   } finally {
+    writers?.close()
     await redis.stop()
   }
 }
@@ -101,7 +128,6 @@ async function withCatenary<Result>(
     directory,
     entry,
     ...shape,
-
     redis: 'cluster',
   })
   const operator = new LocalOperator(cluster)
@@ -123,8 +149,7 @@ async function withNative<Result>(
 }
 
 function withIoredis<Result>(port: number, work: (store: Store) => Promise<Result>): Promise<Result> {
-  const redis = new Cluster([{ host: '127.0.0.1', port }])
-  redis.on('error', () => {}) // operations that fail are counted
+  const redis = openIoredis(port)
   return work({ get: (key) => redis.get(key), put: (key, value) => redis.set(key, value) }).finally(() =>
     redis.disconnect(),
   )

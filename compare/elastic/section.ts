@@ -4,18 +4,25 @@ import { mdTable } from '../report/markdown.ts'
 import type { Machine } from '../results.ts'
 import { medianOf } from '../statistics.ts'
 import { CLIENTS, type Period, VALUE } from './closed-loop.ts'
-import { type Growth, type Resharding, SLOTS_OF_A_MOVE } from './measure.ts'
+import { type ChainGrowth, type Growth, type Resharding, SLOTS_OF_A_MOVE } from './measure.ts'
+
+interface RedisResults {
+  readonly version: string
+  readonly durable: Resharding
+  readonly relaxed: Resharding
+}
 
 interface ElasticResults {
   readonly machine: Machine
   readonly keys: number
   readonly joins: readonly Growth[]
-  readonly native: Resharding
-  readonly ioredis: Resharding
+  readonly native: ChainGrowth
+  readonly ioredis: ChainGrowth
   /** Null: Redis is not installed. */
-  readonly redis: (Resharding & { readonly version: string }) | null
+  readonly redis: RedisResults | null
 }
 
+const MODES = ['durable', 'relaxed'] as const
 const TITLE = '## Growing under load'
 const SECTION = new RegExp(`^${TITLE}\\n[^]*?(?=^## |(?![^]))`, 'm')
 
@@ -30,6 +37,12 @@ const ms = (value: number) => latencyText(value * 1000)
 const slowestOf = ({ reads, writes }: Period) => Math.max(reads.slowestMs, writes.slowestMs)
 const speedOf = ({ keysMoved, meanwhile }: Resharding) => keysMoved / meanwhile.seconds
 const periodsOf = ({ before, meanwhile, after }: Growth) => [before, meanwhile, after]
+const allPeriodsOf = ({ cold, shrinking, warm, moves }: ChainGrowth) => [
+  ...periodsOf(cold),
+  shrinking,
+  ...periodsOf(warm),
+  ...moves,
+]
 const errorsIn = (periods: readonly Period[]) => periods.reduce((sum, { errors }) => sum + errors, 0)
 
 export function elasticSection(results: ElasticResults): string {
@@ -41,7 +54,7 @@ export function elasticSection(results: ElasticResults): string {
       ['Goal', 'Measured', ''],
       goalsOf(results).map(([goal, measured, holds]) => [goal, measured, holds ? 'met' : '**missed**']),
     ),
-    '**From one chain to four**, with three copies of each key. In Catenary, a write waits until all copies are on disk. Redis syncs its log every second, a write waits for no replica, and `redis-cli --cluster reshard` runs with its defaults. The standstill of a key is the time of the slowest operation.',
+    '**From one chain to four**, with three copies of each key. In Catenary, a write waits until all copies are on disk. Redis runs twice. *Durable* comes closest to that promise: `appendfsync always`, and `WAIT` for both replicas after each write. *Relaxed* is its usual setting: it syncs its log every second, and a write waits for no replica. `redis-cli --cluster reshard` runs with its defaults. Catenary grows twice, and shrinks in between. The first time is *cold*: its processes are seconds old, and Node.js is still compiling them. The goals are judged by the second time. The standstill of a key is the time of the slowest operation.',
     mdTable(
       [
         'System',
@@ -56,9 +69,13 @@ export function elasticSection(results: ElasticResults): string {
         'Errors',
       ],
       [
-        reshardingRow('Catenary, native client', native),
-        reshardingRow('Catenary, ioredis', ioredis),
-        ...(redis === null ? [] : [reshardingRow(`Redis Cluster ${redis.version}, ioredis`, redis)]),
+        ...ownRows('native client', native),
+        ...ownRows('ioredis', ioredis),
+        ...(redis === null
+          ? []
+          : MODES.map((mode) =>
+              reshardingRow(`Redis Cluster ${redis.version}, ${mode}, ioredis`, redis[mode]),
+            )),
       ],
     ),
     '**From one replica to five**, with the native client and strong reads.',
@@ -87,6 +104,11 @@ export function elasticSection(results: ElasticResults): string {
   return `${parts.join('\n\n')}\n\n`
 }
 
+const ownRows = (client: string, { warm, cold }: ChainGrowth) => [
+  reshardingRow(`Catenary, ${client}`, warm),
+  reshardingRow(`Catenary, ${client}, cold`, cold),
+]
+
 const reshardingRow = (name: string, one: Resharding) => [
   ...[name, countText(one.keysMoved), ms(one.meanwhile.seconds * 1000), countText(speedOf(one))],
   ...[ms(slowestOf(one.meanwhile)), ms(slowestOf(one.before))],
@@ -97,7 +119,7 @@ const reshardingRow = (name: string, one: Resharding) => [
 type Goal = readonly [goal: string, measured: string, holds: boolean]
 
 function goalsOf({ joins, native, ioredis, redis }: ElasticResults): Goal[] {
-  const errors = errorsIn([...[...joins, native, ioredis].flatMap(periodsOf), ...native.moves])
+  const errors = errorsIn([...joins.flatMap(periodsOf), ...[native, ioredis].flatMap(allPeriodsOf)])
   const reads = medianOf(
     joins.map(({ before, meanwhile }) => meanwhile.reads.perSecond / before.reads.perSecond),
   )
@@ -105,13 +127,15 @@ function goalsOf({ joins, native, ioredis, redis }: ElasticResults): Goal[] {
   const standstill = (kind: 'reads' | 'writes', limitMs: number): Goal => {
     const medianMs = medianOf(native.moves.map((move) => move[kind].slowestMs))
     return [
-      `In a move, ${kind} stand still for at most ${limitMs} ms (median of ${native.moves.length} moves of ${SLOTS_OF_A_MOVE} slots)`,
+      `In a move of ${SLOTS_OF_A_MOVE} slots, ${kind} of these slots stand still for at most ${limitMs} ms (the slowest one; median of ${native.moves.length} moves)`,
       ms(medianMs),
       medianMs <= limitMs,
     ]
   }
   return [
-    ...(redis === null ? [] : goalsBeside(redis, ioredis)),
+    ...(redis === null
+      ? []
+      : MODES.flatMap((mode) => goalsBeside(`${mode} Redis Cluster`, redis[mode], ioredis.warm))),
     ['Clients see no error', String(errors), errors === 0],
     standstill('reads', 50),
     standstill('writes', 200),
@@ -120,13 +144,13 @@ function goalsOf({ joins, native, ioredis, redis }: ElasticResults): Goal[] {
   ]
 }
 
-function goalsBeside(redis: Resharding, ours: Resharding): Goal[] {
+function goalsBeside(name: string, redis: Resharding, ours: Resharding): Goal[] {
   const speed = speedOf(ours) / speedOf(redis)
   const [oursMs, redisMs] = [slowestOf(ours.meanwhile), slowestOf(redis.meanwhile)]
   return [
-    ['Keys move three times as fast as in Redis Cluster (both with ioredis)', timesText(speed), speed >= 3],
+    [`Keys move three times as fast as in ${name} (both with ioredis)`, timesText(speed), speed >= 3],
     [
-      'No key stands still longer than in Redis Cluster (both with ioredis)',
+      `No key stands still longer than in ${name} (both with ioredis)`,
       `${ms(oursMs)} against ${ms(redisMs)}`,
       oursMs <= redisMs,
     ],

@@ -4,6 +4,7 @@ import { type CoordinatorClient, coordinator } from '../../client/coordinator/cl
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { SlotOrder } from '../../coordinator/manager/view.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
+import type { ChainId } from '../../protocol/ids.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../cluster-znodes.ts'
 import { orderChains, slotOrderStep } from '../manager/chain-orders.ts'
 import { readChain } from '../manager/chain-znode.ts'
@@ -26,8 +27,9 @@ export class LocalOperator {
     await this.#insist(() => changeCluster(this.#client, () => ({ replicationFactor })))
   }
 
-  async scaleChains(count: number): Promise<void> {
-    await this.#insist(() => orderChains(this.#client, count))
+  /** Returns the chains that the cluster is to have. */
+  scaleChains(count: number): Promise<ChainId[]> {
+    return this.#insist(() => orderChains(this.#client, count))
   }
 
   async moveSlots(order: Omit<SlotOrder, 'name'>): Promise<void> {
@@ -44,6 +46,15 @@ export class LocalOperator {
       'slots are still moving',
       async () => (await this.#client.getChildren(PATHS.slotOrders)).length === 0,
     )
+  }
+
+  /** Waits until the manager has removed all other chains. */
+  untilChains(count: number): Promise<void> {
+    return this.#until(`the cluster does not have ${count} chains`, async () => {
+      const names = await this.#client.getChildren(PATHS.chains)
+      const znodes = await Promise.all(names.map((chain) => readChain(this.#client, chain)))
+      return znodes.filter((znode) => znode?.config?.removed !== true).length === count
+    })
   }
 
   untilMembers(chain: string, count: number): Promise<void> {

@@ -256,13 +256,13 @@ export class Nemesis {
   }
 
   /** Does not wait for the order: the next fault may be what keeps it back. */
-  async #order(order: Promise<void>, takeBack: Heal = async () => {}): Promise<Heal> {
+  async #order(order: Promise<unknown>, takeBack: Heal = async () => {}): Promise<Heal> {
     order.catch(() => {}) // the healing reports it
     return () => order.then(takeBack)
   }
 
   /** Gives half of a range to another chain. If there is only one chain, it adds one. */
-  async #moveSlots(): Promise<void> {
+  async #moveSlots(): Promise<unknown> {
     const { cluster, operator, rng } = this.#options
     const owners = (await cluster.configurations()).filter(({ slots }) => slots.length > 0)
     if (owners.length < 2) return operator.scaleChains(2)
