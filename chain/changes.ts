@@ -38,7 +38,7 @@ export function onChanges(
   const start = { type: 'scan', prefix: command.prefix, after: null, limit: 1 } as const
   const { lastMove } = command
   const read = { request, command: lastMove === undefined ? start : { ...start, lastMove } }
-  if (command.after === null && refusedForSlots(replica, read, 'newest', out)) return
+  if (command.after === null && refusedForSlots(replica, read, out)) return
   if (command.after === null)
     return reply(replica, request, { type: 'changes', changes: [], next: commit }, out)
   const waiting = { request, command, after: positionAt(replica, command.after), since: replica.nowMs }

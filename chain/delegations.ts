@@ -11,6 +11,7 @@ import type { Delegation, ReadCommand } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
+import { touchesGiven } from './slot-owner.ts'
 import { GIVEN_KEY } from './slot-records.ts'
 import type { Replica } from './state.ts'
 
@@ -172,6 +173,7 @@ export function delegate(replica: Replica, command: ReadCommand, holder: Holder)
   const { delegations, limits, log, nowMs, leaseUntil } = replica
   // A dirty key is about to change. The tail shows its clean version, and could delegate it by mistake.
   if (log.isDirty(key) || log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
+  if (touchesGiven(replica, command)) return null // its next write would be another chain's
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   if (ms < SHORTEST_MS) return null
   return { ms, recalls: delegations.add(key, holder, nowMs, asMillis(nowMs + ms)) }

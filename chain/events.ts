@@ -1,4 +1,4 @@
-import type { ChainConfig } from '../protocol/chain-config.ts'
+import type { Addressee, ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { RequestIdentity } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
@@ -102,11 +102,8 @@ export interface Outbox {
    */
   persist(record: LogRecord): void
   send(to: ServerId, message: ChainMessage): void
-  /**
-   * Sends a message to a replica of another chain: the one at this server, or the chain's head. Absent: this
-   * world has one chain.
-   */
-  tellChain?(chain: ChainId, to: ServerId | null, message: ChainMessage): void
+  /** Sends a message to replicas of another chain. Absent: this world has one chain. */
+  tellChain?(chain: ChainId, to: Addressee, message: ChainMessage): void
   /**
    * Whether one more message with entries, or one more page, may be sent there now. Other chains use the same
    * link. After a no, a `flush` follows as soon as it may. Absent: it always may.

@@ -17,9 +17,8 @@ import type { Outbox, ReplicaEvent } from './events.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure, refuseReadFields } from './refusals.ts'
-import { ownKeys, refusedForSlots, touchesGiven } from './slot-owner.ts'
+import { ownKeys, versionToRead } from './slot-owner.ts'
 import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
-import { committedVersion } from './version-clock.ts'
 import { holdsToken, weakRead } from './weak-reads.ts'
 
 export function onRead(
@@ -78,8 +77,7 @@ export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): vo
  * What is dirty at the tail has not committed, so the tail's clean versions are the newest committed ones.
  */
 const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
-  leaseLives(replica) &&
-  (isTail(replica) || !(touchesDirty(replica, command) || touchesGiven(replica, command)))
+  leaseLives(replica) && (isTail(replica) || !touchesDirty(replica, command))
 
 function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   replica.counters.localReads++
@@ -105,8 +103,8 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
  */
 export function answerClean(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   const { request, command } = read
-  if (refusedForSlots(replica, read, 'clean', out)) return
-  const at = committedVersion(replica)
+  const at = versionToRead(replica, read, out)
+  if (at === null) return
   if (command.type === 'get') {
     const values = valuesOf(replica, command.keys, (key) => replica.store.get(key))
     if (values === null) return out.reply(request, tooLarge(replica))

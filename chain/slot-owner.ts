@@ -1,18 +1,19 @@
 /**
  * Ownership of slots (ARCHITECTURE §3.4). The configuration decides who has a slot. There is one exception:
  * between the entry by which a chain gives slots up and the configuration that says who has them then, nobody
- * serves them. Requests wait for that configuration here.
+ * writes them. Writes wait for that configuration here, and so do reads once the new chain holds the slots.
  */
 import { hasMoves, lastMoveOf } from '../protocol/chain-config.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
-import type { Key, RequestId } from '../protocol/ids.ts'
+import { asSeq, type Key, type RequestId, type Seq } from '../protocol/ids.ts'
 import { rangesHave, rangesWithout, slotOf } from '../protocol/slots.ts'
 import type { Outbox } from './events.ts'
 import { park } from './parked.ts'
 import { failure } from './refusals.ts'
 import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.ts'
 import type { Replica } from './state.ts'
+import { committedVersion } from './version-clock.ts'
 
 /** The record by which this chain gives up slots, if it counts still. */
 function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
@@ -33,31 +34,54 @@ export function newestGiven(replica: Replica): GivenUp | null {
 }
 
 type Command = ReadCommand | WriteCommand
-const isOf = (given: GivenUp, { type }: Command, keys: readonly Key[]): boolean =>
-  type === 'scan' || keys.some((key) => rangesHave(given.slots, slotOf(key)))
+const isOf = (given: GivenUp, key: Key): boolean => rangesHave(given.slots, slotOf(key))
 
-/**
- * Whether a read depends on an entry that gives up its slots and has not committed here. That entry is like a
- * write of every key in the slots.
- */
-export function touchesGiven(replica: Replica, command: ReadCommand): boolean {
-  if (!replica.log.isDirty(GIVEN_KEY)) return false
+/** Whether a command names a slot that this chain gives up, also if that entry has not committed. */
+export function touchesGiven(replica: Replica, command: Command): boolean {
   const given = newestGiven(replica)
-  return given !== null && isOf(given, command, keysOfCommand(command))
+  if (given === null) return false
+  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
 }
 
 /**
- * Answers a request if this chain does not own all of its slots.
+ * Returns the version at which this replica answers a read of slots that it gives up; null: the read waits.
  *
- * @param seen - `clean`: by what has committed. `newest`: also by what has not.
+ * Nobody writes these slots until every member has reported, and a member reports only after the new chain
+ * has said that it holds them. So reads may go on until then. They count as reads just before the entry that
+ * gives the slots up: whoever follows the changes from there still meets that entry, and learns where they go
+ * on. A scan, or a read that names other slots too, has no such version.
+ */
+function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
+  const given = newestGiven(replica)
+  if (given === null || command.type === 'scan' || replica.slots.heldMove >= given.move) return null
+  if (replica.log.isDirty(GIVEN_KEY)) return committedVersion(replica)
+  if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
+  return asSeq(versionGiven(replica) - 1)
+}
+
+/** The version of the entry that gave the slots up: nothing in them has a greater one. */
+export const versionGiven = (replica: Replica): Seq =>
+  replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
+
+interface Request {
+  readonly request: RequestId
+  readonly command: Command
+}
+
+/**
+ * Answers a request if this chain does not own all of its slots, or gives some of them up.
+ *
  * @returns whether the request was taken: it was refused, or waits for the next configuration.
  */
-export function refusedForSlots(
-  replica: Replica,
-  { request, command }: { readonly request: RequestId; readonly command: Command },
-  seen: 'clean' | 'newest',
-  out: Outbox,
-): boolean {
+export function refusedForSlots(replica: Replica, asked: Request, out: Outbox): boolean {
+  if (refusedAsForeign(replica, asked, out)) return true
+  if (!touchesGiven(replica, asked.command)) return false
+  park(replica, asked.request, notHere(replica))
+  return true
+}
+
+/** Answers a request if the configuration does not give this chain all of its slots. */
+function refusedAsForeign(replica: Replica, { request, command }: Request, out: Outbox): boolean {
   const { config } = replica
   if (config === null || !hasMoves(config)) return false
   const keys = keysOfCommand(command)
@@ -65,15 +89,26 @@ export function refusedForSlots(
     command.type === 'scan'
       ? command.lastMove !== undefined && command.lastMove !== lastMoveOf(config)
       : !keys.every((key) => rangesHave(config.slots, slotOf(key)))
-  if (isWrong) {
-    if (areToCome(replica, keys)) park(replica, request, notHere(replica))
-    else out.reply(request, notHere(replica))
-    return true
-  }
-  const given = seen === 'clean' ? cleanGiven(replica) : newestGiven(replica)
-  if (given === null || !isOf(given, command, keys)) return false
-  park(replica, request, notHere(replica))
+  if (!isWrong) return false
+  if (areToCome(replica, keys)) park(replica, request, notHere(replica))
+  else out.reply(request, notHere(replica))
   return true
+}
+
+/**
+ * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
+ * waits for the next configuration.
+ */
+export function versionToRead(
+  replica: Replica,
+  read: Request & { readonly command: ReadCommand },
+  out: Outbox,
+): Seq | null {
+  if (refusedAsForeign(replica, read, out)) return null
+  if (!touchesGiven(replica, read.command)) return committedVersion(replica)
+  const version = versionOfGiven(replica, read.command)
+  if (version === null) park(replica, read.request, notHere(replica))
+  return version
 }
 
 /**

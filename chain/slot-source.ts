@@ -4,10 +4,10 @@
 import { lastMoveOf } from '../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
 import { type Entry, type Position, versionOfWrite } from '../protocol/entry.ts'
-import { asKey, asMillis, asSeq, type Key, type Seq, type ServerId } from '../protocol/ids.ts'
+import { asKey, asMillis, asSeq, type Key, type ServerId } from '../protocol/ids.ts'
 import { rangesHave, type SlotRange } from '../protocol/slots.ts'
 import type { Outbox } from './events.ts'
-import { newestGiven } from './slot-owner.ts'
+import { newestGiven, versionGiven } from './slot-owner.ts'
 import { GIVEN_KEY, recordToBytes, slotOfStored } from './slot-records.ts'
 import { isHead, type Replica } from './state.ts'
 import { committedVersion } from './version-clock.ts'
@@ -42,19 +42,19 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
     return
   }
   if (given !== null && message.hasAll && message.upTo !== null && isNotBefore(message.upTo, given.at))
-    return out.tellChain?.(message.chain, from, lastPage(replica, message, message.upTo))
+    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
   const page = pageFor(replica, message, move.slots)
   const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
-  out.tellChain?.(message.chain, from, {
-    ...page,
-    ...(isUpToDate && given !== null && { isLast: true, version: versionGiven(replica) }),
-  })
+  out.tellChain?.(
+    message.chain,
+    { server: from },
+    {
+      ...page,
+      ...(isUpToDate && given !== null && { isLast: true, version: versionGiven(replica) }),
+    },
+  )
   if (isUpToDate && given === null) giveUp(replica, out)
 }
-
-/** The version of the entry that gave the slots up: nothing in them has a greater one. */
-const versionGiven = (replica: Replica): Seq =>
-  replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
 
 /** Whether a position of this log is that of an entry, or a later one. The log may have forgotten both. */
 const isNotBefore = (position: Position, entry: Position): boolean =>
@@ -74,11 +74,7 @@ export function answerHeldRequest(replica: Replica, out: Outbox): void {
   onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
 }
 
-/**
- * Appends the entry after which this chain takes no more writes in the slots of its move. It counts as a
- * write of every key in them: until it has committed, a replica that has it asks the tail before it answers a
- * read.
- */
+/** Appends the entry after which this chain takes no more writes in the slots of its move. */
 function giveUp(replica: Replica, out: Outbox): void {
   const move = replica.config?.moving
   if (move === undefined) return

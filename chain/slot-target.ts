@@ -49,7 +49,7 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   const id = isOpen ? last : last + 1
   slots.question = { id, askedAt: nowMs, isOpen: true }
   const { upTo = null, after = null, hasAll = false } = copy ?? {}
-  out.tellChain?.(move.from, null, {
+  out.tellChain?.(move.from, 'head', {
     type: 'slots-request',
     epoch: config.epoch,
     chain: replica.chain,

@@ -24,7 +24,7 @@ import {
   passBarriers,
   takeBackQuestion,
 } from './read-path.ts'
-import { keepSlots, tookOf } from './slot-report.ts'
+import { keepSlots, onSlotsHeld, tellHeld, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
 import { askForSlots, onSlotsPage } from './slot-target.ts'
 import { onSnapshotPage, onStoreFlushed } from './snapshot-incoming.ts'
@@ -84,9 +84,10 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
 function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: Outbox): void {
   if (message.type === 'other') return // not of this protocol
   if (message.type === 'config') return onConfig(replica, message.config, out)
-  // Both come from another chain, whose epochs say nothing here. They name the move.
+  // These come from another chain, whose epochs say nothing here. They name the move.
   if (message.type === 'slots-request') return onSlotsRequest(replica, from, message, out)
   if (message.type === 'slots-page') return onSlotsPage(replica, message, out)
+  if (message.type === 'slots-held') return onSlotsHeld(replica, message.move)
   if (!passesFence(replica.config, from, message, out)) return
   if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return
   handle(replica, from, message, out)
@@ -141,10 +142,7 @@ function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMe
 function handle(
   replica: Replica,
   from: ServerId,
-  message: Exclude<
-    ChainMessage,
-    { type: 'config' | 'config-request' | 'other' | 'slots-request' | 'slots-page' }
-  >,
+  message: Exclude<ChainMessage, { type: 'config' | 'config-request' | 'other' | `slots-${string}` }>,
   out: Outbox,
 ): void {
   switch (message.type) {
@@ -224,6 +222,7 @@ function flush(replica: Replica, out: Outbox): void {
     answerHeldRequest(replica, out)
     askForSlots(replica, out)
     keepSlots(replica, out)
+    tellHeld(replica, out)
   }
   sendReport(replica, out)
 }

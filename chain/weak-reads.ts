@@ -9,7 +9,7 @@ import type { Outbox } from './events.ts'
 import type { DirtyVersion } from './log.ts'
 import { newestPage, versionedOf } from './newest-page.ts'
 import { failReads, strongRead, tooLarge, valuesOf } from './read-path.ts'
-import { refusedForSlots } from './slot-owner.ts'
+import { refusedForSlots, touchesGiven } from './slot-owner.ts'
 import { isHead, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
 import { committedVersion, lastVersion } from './version-clock.ts'
 
@@ -33,7 +33,10 @@ export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void
     replica.behindReads.push(read)
     return
   }
-  if (refusedForSlots(replica, read, 'newest', out)) return
+  // Slots that are given up change no more, so a strong read of them costs no more than a weak one.
+  if (touchesGiven(replica, command) && options.atLeast <= committedVersion(replica))
+    return strongRead(replica, read, out)
+  if (refusedForSlots(replica, read, out)) return
   if (command.type === 'scan') return weakScan(replica, read, out)
   if (command.type === 'call') return strongRead(replica, read, out)
   let committed = true

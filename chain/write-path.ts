@@ -42,7 +42,7 @@ export function onWrite(
   const refusal = refuseWrite(replica, command) ?? refuseSession(replica, command, owner)
   if (refusal !== null) return out.reply(write.request, refusal)
   if (write.identity !== null && answerRetry(replica, write.identity, write, out)) return
-  if (refusedForSlots(replica, write, 'newest', out)) return
+  if (refusedForSlots(replica, write, out)) return
   if (endsItsWork(replica)) {
     const message = `${replica.self} is leaving ${replica.chain}; ask the next head`
     return park(replica, write.request, failure('NOT_HEAD', message))

@@ -164,3 +164,16 @@ export const isSlotRange = (range: unknown): range is SlotRange =>
   range.length === 2 &&
   range.every((slot) => isCount(slot) && slot < SLOT_COUNT) &&
   range[0] <= range[1]
+
+/** The receivers of a message from another chain, whose sender need not know the members of theirs. */
+export type Addressee = 'head' | 'members' | { readonly server: ServerId }
+
+/** Returns who they are by a configuration of their chain. Null: none is known. */
+export function addressed(
+  to: Addressee,
+  config: ChainConfig | null,
+): readonly { readonly server: ServerId }[] {
+  const members = config?.members ?? []
+  if (to === 'head') return members.slice(0, 1)
+  return to === 'members' ? members : [to]
+}

@@ -159,6 +159,11 @@ export type ChainMessage =
       readonly version: Seq
     }
   /**
+   * Tail of a chain that takes over slots to every member of the old chain: "all of us hold these slots, so
+   * stop answering reads of them". The epoch is that of the sender's chain. A late copy does no harm.
+   */
+  | { readonly type: 'slots-held'; readonly epoch: Epoch; readonly move: number }
+  /**
    * A message of another protocol, in its own bytes. No replica of a chain sends it or takes notice of it.
    */
   | { readonly type: 'other'; readonly epoch: Epoch; readonly body: Uint8Array }

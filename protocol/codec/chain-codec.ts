@@ -56,6 +56,7 @@ const KIND = {
   other: 12,
   'slots-request': 13,
   'slots-page': 14,
+  'slots-held': 15,
 } as const satisfies Record<ChainMessage['type'], number>
 
 /**
@@ -165,6 +166,9 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.count(message.version)
       to.list(message.items, writeMovedItem)
       break
+    case 'slots-held':
+      to.count(message.move)
+      break
     default:
       unreachable(message)
   }
@@ -249,6 +253,8 @@ function readChainMessage(reader: FieldReader): ChainMessage {
       const items = reader.list(readMovedItem)
       return { type: 'slots-page', epoch, askedIn, question, ...upTo, isLast, version, items }
     }
+    case KIND['slots-held']:
+      return { type: 'slots-held', epoch, move: reader.count() }
     default:
       return unknownKind('chain message', kind)
   }

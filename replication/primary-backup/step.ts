@@ -139,6 +139,7 @@ function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, o
       return // nobody here asks a tail
     case 'slots-request':
     case 'slots-page':
+    case 'slots-held':
       return // slots only move between chains
     default:
       return unreachable(message)

@@ -9,7 +9,7 @@ import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { noProcedures } from '../../chain/procedures.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainNote } from '../../coordinator/manager/view.ts'
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type Addressee, addressed, type ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { READERS, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
@@ -237,10 +237,10 @@ export class DataServer {
     ]
   }
 
-  #tellChain(chain: ChainId, to: ServerId | null, message: ChainMessage): void {
-    const server = to ?? this.view.config(chain)?.members[0]?.server
-    if (server === this.id) this.#ownMessages.push({ chain, message })
-    else if (server !== undefined) this.#outgoing.toServer(server, chain, message)
+  #tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+    for (const { server } of addressed(to, this.view.config(chain)))
+      if (server === this.id) this.#ownMessages.push({ chain, message })
+      else this.#outgoing.toServer(server, chain, message)
   }
 
   /** Their receivers work on them in the next turn. */

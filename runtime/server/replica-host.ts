@@ -11,7 +11,7 @@ import { bytesOnWay } from '../../chain/snapshot-outgoing.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { isDamaged } from '../../chain/unread.ts'
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { Addressee, ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport, Replication, ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
@@ -50,7 +50,7 @@ export interface HostServer {
   /** Takes messages for other servers until the turn ends. */
   readonly peers: { toServer(to: ServerId, chain: ChainId, message: ChainMessage): void }
   /** Sends a message to a replica of another chain: the one at this server, or the chain's head. */
-  tellChain(chain: ChainId, to: ServerId | null, message: ChainMessage): void
+  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void
   /** Whether the log is synced before anything in it counts as durable. */
   isSynced(): boolean
   /** Limits what all chains together have on the way to another server. */
@@ -167,7 +167,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
     this.server.peers.toServer(to, this.chain, message)
   }
 
-  tellChain(chain: ChainId, to: ServerId | null, message: ChainMessage): void {
+  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
     this.server.tellChain(chain, to, message)
   }
 

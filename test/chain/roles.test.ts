@@ -171,6 +171,8 @@ function eventOf(
     // No move is under way.
     case 'slots-request':
       return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })
+    case 'slots-held':
+      return message(above, { type, epoch, move: 1 })
     case 'slots-page':
       return message(above, {
         type,
@@ -240,6 +242,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   joiner: {
     clock: '-',
@@ -270,6 +273,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   waiting: {
     clock: '-',
@@ -300,6 +304,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   head: {
     clock: '-',
@@ -330,6 +335,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   middle: {
     clock: '-',
@@ -360,6 +366,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   tail: {
     clock: '-',
@@ -390,6 +397,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   only: {
     clock: '-',
@@ -420,6 +428,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
   retired: {
     clock: '-',
@@ -450,6 +459,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
+    'slots-held': '-',
   },
 }
 

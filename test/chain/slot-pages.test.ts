@@ -1,8 +1,9 @@
 /** The questions and pages by which one head copies slots from another one (ARCHITECTURE §3.4). */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import type { ChainLimits } from '../../chain/limits.ts'
+import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { MemoryStore } from '../../chain/memory-store.ts'
+import { GIVEN_KEY } from '../../chain/slot-records.ts'
 import { createReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -17,10 +18,13 @@ import {
   asRequestId,
   asServerId,
   type ChainId,
+  type Key,
+  NO_SEQ,
 } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
 
-const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 16_383]] }
-const [self, incarnation, key] = [asServerId('n1'), asIncarnation(1), asKey('k')]
+const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
+const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOf(key)]] }
 
 /** The only member of a chain, with a disk that takes no time. */
 function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
@@ -40,7 +44,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   }
   const configure = (epoch: number, more: Partial<ChainConfig>) => {
     const members = [{ server: self, incarnation, serving: true, leaving: false }]
-    const slots = chain === MOVE.from ? MOVE.slots : []
+    const slots = chain === MOVE.from ? ([[0, 16_383]] as const) : []
     turn({ type: 'config', config: { chain, epoch: asEpoch(epoch), members, joining: null, slots, ...more } })
   }
   configure(1, { moving: MOVE })
@@ -49,8 +53,18 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     hear(other: { told: ChainMessage[] }) {
       for (const message of other.told.splice(0)) turn({ type: 'message', from: self, message })
     },
-    increment(times: number) {
-      const command = { type: 'increment', key, by: 1 } as const
+    /** Returns the answer; `undefined`: the read waits. */
+    read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
+      const [options, holder] = [
+        { consistency: { type }, atLeast: NO_SEQ },
+        { client: 'ann', call: 1 },
+      ]
+      replies.length = 0
+      turn({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
+      return replies[0]
+    },
+    increment(times: number, counter = key) {
+      const command = { type: 'increment', key: counter, by: 1 } as const
       for (let i = 0; i < times; i++)
         turn({ type: 'write', request: asRequestId(1), owner: OPERATORS, identity: null, command })
     },
@@ -102,8 +116,11 @@ test('a late page of a move that was taken back does not count for the next move
   expect(target.replica.store.get(key)).toBeNull()
 })
 
+/** The slot of `key` has been given up and copied. That of `other` stays. */
 function copied() {
   const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  source.turn({ type: 'lease', untilMs: asMillis(1000) })
+  source.increment(1)
   for (let page = 0; page < 5; page++) {
     source.hear(target)
     target.hear(source)
@@ -112,11 +129,45 @@ function copied() {
 }
 
 test('without sync, both chains report a move only when their stores are on the disk', () => {
-  for (const { replica, turn } of Object.values(copied())) {
+  const { source, target } = copied()
+  source.turn({ type: 'message', from: self, message: { type: 'slots-held', epoch: asEpoch(1), move: 1 } })
+  for (const { replica, turn } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
     turn({ type: 'store-flushed' })
     expect(replica.lastReport?.took).toMatchObject({ move: 1, epoch: 1 })
   }
+})
+
+test('the old chain reads slots that it has given up until the new one holds them, and only then reports', () => {
+  const { source, target } = copied()
+  source.turn({ type: 'store-flushed' })
+  expect(source.read([key])).toMatchObject({ values: [{ version: 1 }] })
+  expect(source.read([key], 'eventual')).toMatchObject({ values: [{ version: 1 }] })
+  expect(source.replica.lastReport?.took).toBeUndefined()
+  target.turn({ type: 'store-flushed' })
+  source.hear(target)
+  expect([source.read([key]), source.read([key], 'eventual')]).toEqual([undefined, undefined])
+  expect(source.replica.lastReport?.took).toMatchObject({ move: 1 })
+})
+
+test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
+  const { source } = copied()
+  source.increment(2, other)
+  const given = source.replica.store.get(GIVEN_KEY)?.version ?? 0
+  expect(source.read([other])).toMatchObject({ at: given + 2, delegation: expect.anything() })
+  expect(source.read([key])).toMatchObject({ at: given - 1 })
+  expect(source.read([key])).not.toHaveProperty('delegation')
+  expect(source.read([key, other])).toBeUndefined()
+})
+
+test('the word that slots are held is repeated, and that of an earlier move does not take it back', () => {
+  const { source, target } = copied()
+  target.turn({ type: 'store-flushed' })
+  target.told.length = 0
+  target.turn({ type: 'clock', nowMs: asMillis(CHAIN_LIMITS.retryMs), wallMs: asMillis(0) })
+  source.hear(target)
+  source.turn({ type: 'message', from: self, message: { type: 'slots-held', epoch: asEpoch(1), move: 0 } })
+  expect(source.read([key])).toBeUndefined()
 })
 
 test('a client that knows the new map before the new chain does is not sent back meanwhile', () => {

@@ -444,6 +444,7 @@ function describeMessage(message: ChainMessage): string {
     case 'barrier':
       return `${head} query=${message.query} origin=${message.origin}`
     case 'slots-request':
+    case 'slots-held':
       return `${head} move=${message.move}`
     case 'slots-page':
       return `${head} [${message.items.map(({ key }) => key).join(' ')}]${message.isLast ? ' last' : ''}`

@@ -41,7 +41,7 @@ export function printEffects(
   }
   const sent = sends.map(({ to, packet }) => printSent(ids[to], packet))
   const rest = others.map((effect) => {
-    if (effect.type === 'to-head') return printSent(`the head of ${effect.chain}`, effect.packet)
+    if (effect.type === 'to-chain') return printSent(`the ${effect.to} of ${effect.chain}`, effect.packet)
     if (effect.type === 'committed') return `    calls ${printEntry(effect.entry)} committed`
     if (effect.type === 'report') return `    reports ${effect.report.state} in epoch ${effect.report.epoch}`
     return `    answers request ${effect.request}: ${json(effect.result)}`

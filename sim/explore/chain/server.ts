@@ -56,7 +56,12 @@ type ServerEffect =
     }
   | { readonly type: 'report'; readonly report: ReplicaReport }
   /** The replica sends the message with this number to the head of another chain. */
-  | { readonly type: 'to-head'; readonly chain: ChainId; readonly packet: number }
+  | {
+      readonly type: 'to-chain'
+      readonly chain: ChainId
+      readonly to: 'head' | 'members'
+      readonly packet: number
+    }
   /** The replica calls this entry committed. */
   | { readonly type: 'committed'; readonly entry: Entry }
 
@@ -166,6 +171,7 @@ function rulesAt(nowMs: number): CanonicalRules {
         const isForSlots = typeof question === 'object' && question !== null && 'isOpen' in question
         return isForSlots ? [question, age(retryMs)(question.askedAt)] : question
       },
+      toldHeldAt: (at) => (at === null ? null : age(retryMs)(at)),
       heardAt: ageAtTick(stallMs), // this also covers silence, whose limit is shorter
       progressAt: ageAtTick(retryMs * 8),
       sentAt: age(heartbeatMs),
@@ -359,8 +365,8 @@ function outboxOf(options: ServerOptions, node: ServerNode, replica: Replica): O
     },
     send,
     tellChain: (chain, to, message) => {
-      if (to !== null) send(to, message)
-      else node.effects.others.push({ type: 'to-head', chain, packet: packetOf(message) })
+      if (typeof to === 'object') send(to.server, message)
+      else node.effects.others.push({ type: 'to-chain', chain, to, packet: packetOf(message) })
     },
     isSynced: () => durability !== 'memory',
     reply: (request, result) => {

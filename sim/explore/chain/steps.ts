@@ -295,7 +295,7 @@ export class Steps {
       case 'reply':
         this.#judged = judge.reply(this.#judged, effect.request, effect.result)
         return
-      case 'to-head':
+      case 'to-chain':
         throw new Broken(`there is no chain ${effect.chain}`)
       case 'committed': {
         const { id, isNew } = judge.committed(this.#judged, effect.entry)

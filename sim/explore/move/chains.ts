@@ -3,7 +3,7 @@ import type { ReplicaEvent } from '../../../chain/events.ts'
 import { checkProposal } from '../../../coordinator/manager/assertions.ts'
 import { planSlots } from '../../../coordinator/manager/slot-moves.ts'
 import type { Proposal } from '../../../coordinator/manager/view.ts'
-import { type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
+import { type Addressee, addressed, type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import { slotOf } from '../../../protocol/slots.ts'
@@ -124,8 +124,13 @@ export class Chains {
   }
 
   headOf(chain: ChainId): Server | undefined {
-    return this.servers.find(
-      (one) => one.chain.id === chain && configOf(one.chain).members[0]?.server === one.id,
+    return this.#addressed(chain, 'head')[0]
+  }
+
+  #addressed(chain: ChainId, to: Addressee): Server[] {
+    return this.servers.filter(
+      (one) =>
+        one.chain.id === chain && addressed(to, configOf(one.chain)).some(({ server }) => server === one.id),
     )
   }
 
@@ -169,7 +174,8 @@ export class Chains {
     for (const sent of effects.sends) this.#post(server, this.servers[sent.to], sent.packet)
     const { coordinator, tree } = server.chain
     for (const effect of effects.others) {
-      if (effect.type === 'to-head') this.#post(server, this.headOf(effect.chain), effect.packet)
+      if (effect.type === 'to-chain')
+        for (const to of this.#addressed(effect.chain, effect.to)) this.#post(server, to, effect.packet)
       else if (effect.type === 'report') tree.value = coordinator.report(tree.value, effect.report)
       else if (effect.type === 'reply') this.witness?.onReply(server, effect)
     }
