@@ -38,11 +38,18 @@ export class HeldEntries {
 export class ChainLog extends ForgetfulLog<LogRecord> {
   /** Position of the last record that was there when this life began. */
   #lifeStart = 0
+  /** Positions of the `truncate` and `reset` records of this life. */
+  #rewrites: number[] = []
   /** The records that were dropped from the front led to this seq; the store holds that state. */
   droppedUpTo = 0
 
   get lifeStart(): number {
     return this.#lifeStart
+  }
+
+  override append(record: LogRecord): number {
+    if (record.type === 'truncate' || record.type === 'reset') this.#rewrites.push(this.lastPosition + 1)
+    return super.append(record)
   }
 
   /** The entries that a power cut now would leave. */
@@ -75,22 +82,21 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
    * that names a position.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
-    let position: Position | null = null
-    let rewrites = 0
-    for (let at = Math.max(this.#lifeStart + 1, this.firstPosition); at <= upTo; at++) {
+    for (let at = upTo; at > this.#lifeStart && at >= this.firstPosition; at--) {
       const record = this.records[at - this.firstPosition]
-      if (record === undefined) continue
-      if (record.type === 'truncate' || record.type === 'reset') rewrites++
-      position = positionOf(record) ?? position
+      const position = record === undefined ? null : positionOf(record)
+      if (position === null) continue
+      const rewrites = this.#rewrites.filter((rewrite) => rewrite <= upTo).length
+      return { type: 'durable', position: { epoch: position.epoch, seq: position.seq }, rewrites }
     }
-    if (position === null) return null
-    return { type: 'durable', position: { epoch: position.epoch, seq: position.seq }, rewrites }
+    return null
   }
 
   /** Forgets unsynced records, as every log here does, and begins a new life. */
   override forget(kept: number): void {
     super.forget(kept)
     this.#lifeStart = this.lastPosition
+    this.#rewrites = []
   }
 }
 

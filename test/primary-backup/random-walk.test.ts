@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import type { ReplicaOptions } from '../../chain/state.ts'
 import { createPrimaryBackup } from '../../replication/primary-backup/state.ts'
 import { step } from '../../replication/primary-backup/step.ts'
+import type { Core } from '../../sim/server/bare-replica.ts'
 import { walk } from '../support/chain-walk.ts'
-import type { Core } from '../support/chain-world.ts'
 
 // SEED=552 STEPS=300 npx vitest run test/primary-backup/random-walk.test.ts repeats one walk, with its trace.
 const seed = Number(process.env['SEED'] ?? 0)
@@ -12,14 +12,14 @@ const factor = Number(process.env['WALKS'] ?? 1)
 
 const primaryBackup = (options: ReplicaOptions): Core => {
   const star = createPrimaryBackup(options)
-  return { replica: star.replica, siblings: true, step: (event, out) => step(star, event, out) }
+  return { replica: star.replica, step: (event, out) => step(star, event, out) }
 }
 
 /** The chain's judge, and the chain's manager, over a star. */
 function walkMany(options: { first: number; count: number; steps: number }) {
   const sum = { strongReads: 0, acknowledged: 0, snapshots: 0 }
   for (let i = 0; i < options.count * factor; i++) {
-    const one = { seed: options.first + i, steps: options.steps, core: primaryBackup }
+    const one = { seed: options.first + i, steps: options.steps, core: primaryBackup, siblings: true }
     try {
       const { clients, snapshots } = walk(one)
       sum.strongReads += clients.stats.strongReads
@@ -42,5 +42,5 @@ test.skipIf(seed !== 0)('random walks: linearizable, exactly once, committed at 
 })
 
 test.skipIf(seed === 0)(`seed ${seed}`, () => {
-  walk({ seed, steps, trace: true, core: primaryBackup })
+  walk({ seed, steps, trace: true, core: primaryBackup, siblings: true })
 })

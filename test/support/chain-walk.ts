@@ -7,13 +7,11 @@ import { Clients } from './chain-clients.ts'
 import { allowedChanges } from './chain-manager.ts'
 import { type ChainServer, ChainWorld, type Link, Violation, type WorldOptions } from './chain-world.ts'
 
-interface WalkOptions {
+interface WalkOptions extends Pick<WorldOptions, 'core' | 'siblings'> {
   readonly seed: number
   readonly steps: number
   readonly trace?: boolean
   readonly onTurn?: (server: ChainServer) => void
-  /** Default: the chain's. */
-  readonly core?: WorldOptions['core']
 }
 
 interface WalkResult {
@@ -43,14 +41,7 @@ export function walk(options: WalkOptions): WalkResult {
   }
   const servers = faults.pick([2, 3, 3, 4, 4])
   const members = faults.chance(0.7) ? Math.min(3, servers) : faults.between(1, servers)
-  const world = new ChainWorld({
-    seed: options.seed,
-    servers,
-    members,
-    limits,
-    trace: options.trace === true,
-    ...(options.core !== undefined && { core: options.core }),
-  })
+  const world = new ChainWorld({ ...options, servers, members, limits })
   const clients = new Clients(world, 3)
   world.onTurn = options.onTurn ?? null
   const actions = actionsOf(world, clients, faults)
@@ -74,13 +65,13 @@ function preload(world: ChainWorld, clients: Clients): void {
   const [first] = world.servers
   if (first === undefined) return
   for (const server of world.servers) world.tellConfig(server)
-  for (let i = 0; i < 20; i++) world.turn(first, [clients.put(asKey(`f${i}`), 1)])
+  for (let i = 0; i < 20; i++) first.turn([clients.put(asKey(`f${i}`), 1)])
   for (let round = 0; round < 8; round++) settle(world)
 }
 
 /** Everything arrives, everything is synced. */
 function settle(world: ChainWorld): void {
-  for (const link of world.busyLinks()) world.turn(link.to, world.take(link, link.messages.length))
+  for (const link of world.busyLinks()) link.to.turn(world.take(link, link.messages.length))
   for (const server of world.servers) {
     if (server.up && server.log.unsynced > 0) world.sync(server)
     while (server.synced.length > 0) world.tellSynced(server)
@@ -100,7 +91,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
   }
   const place = (event: ReplicaEvent): ChainServer => (event.type === 'write' ? headOrSome() : memberOrSome())
   const upOr = (server: ChainServer, event: ReplicaEvent, more: readonly ReplicaEvent[] = []) => {
-    if (server.up) world.turn(server, [...more, event])
+    if (server.up) server.turn([...more, event])
     else if (event.type === 'read' || event.type === 'write') clients.onLost([event.request])
   }
   const slow = slowness(world, faults)
@@ -145,7 +136,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
     const other = links.find(({ to, from }) => to === link.to && from !== link.from)
     if (other !== undefined && rng.chance(0.3)) events.push(...world.take(other, 1))
     if (rng.chance(0.1)) upOr(link.to, clients.request({ weak }), events)
-    else world.turn(link.to, events)
+    else link.to.turn(events)
   }
   return [
     [40, deliver],
@@ -178,7 +169,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
       8,
       () => {
         world.nowMs += rng.below(60)
-        world.turn(some(), [{ type: 'tick' }])
+        some().turn([{ type: 'tick' }])
       },
     ],
     [
@@ -255,14 +246,14 @@ function heal(world: ChainWorld, clients: Clients, membersMax: number): number {
       world.openSession(server)
       world.renewLease(server)
       world.tellConfig(server)
-      world.turn(server, [{ type: 'tick' }])
+      server.turn([{ type: 'tick' }])
     }
     for (let i = 0; i < 4; i++) settle(world)
     for (const server of world.servers) while (server.reports.length > 0) world.deliverReport(server)
     allowedChanges(world, { leaves: false, membersMax })[0]?.apply()
     const head = world.config.members[0]
     if (round % 5 === 0 && head !== undefined) {
-      for (const event of clients.retryAll()) world.turn(world.server(head.server), [event])
+      for (const event of clients.retryAll()) world.server(head.server).turn([event])
     }
     if (isWhole(world, clients, membersMax)) {
       checkHealed(world, clients)
@@ -326,7 +317,7 @@ function checkHealed(world: ChainWorld, clients: Clients): void {
       items.every(({ key, version }) => committed.stateAt(key, committed.length)?.version === version)
     if (!same) throw new Violation(`${id} holds other keys than were committed`)
     const before = clients.waiting
-    world.turn(server, [clients.strongRead()])
+    server.turn([clients.strongRead()])
     if (clients.waiting > before) throw new Violation(`${id} does not answer a read of clean keys at once`)
   }
 }

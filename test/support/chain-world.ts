@@ -1,9 +1,7 @@
 import type { Holder } from '../../chain/delegations.ts'
-import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { restoreReplica } from '../../chain/restore.ts'
-import { createReplica, type Replica, type ReplicaOptions } from '../../chain/state.ts'
-import { step } from '../../chain/step.ts'
+import type { ReplicaOptions } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
@@ -15,7 +13,6 @@ import {
   asIncarnation,
   asMillis,
   asServerId,
-  type Incarnation,
   type Key,
   type RequestId,
   type ServerId,
@@ -23,24 +20,10 @@ import {
 import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkLinks } from '../../sim/rules/neighbours.ts'
-import { ChainLog } from '../../sim/server/chain-log.ts'
+import { BareReplica, type Core, FOREVER } from '../../sim/server/bare-replica.ts'
 import { TurnStore } from './turn-store.ts'
 
 export const CHAIN = asChainId('c0')
-const FOREVER = asMillis(1e15)
-
-/** A protocol at one server: its copy, and what one event does to it. */
-export interface Core {
-  readonly replica: Replica
-  step(event: ReplicaEvent, out: Outbox): void
-  /** Copies are fed side by side: between two of them nothing is promised that has not committed. */
-  readonly siblings?: boolean
-}
-
-const chainCore = (options: ReplicaOptions): Core => {
-  const replica = createReplica(options)
-  return { replica, step: (event, out) => step(replica, event, out) }
-}
 
 /** A promise that was broken, in the words of who saw it. */
 export class Violation extends Error {}
@@ -56,6 +39,8 @@ export interface WorldOptions {
   readonly rng?: Rng
   /** Default: the chain's. */
   readonly core?: (options: ReplicaOptions) => Core
+  /** True: copies are fed side by side, so nothing is promised between two of them that has not committed. */
+  readonly siblings?: boolean
 }
 
 /** What a replica made its server do. */
@@ -89,37 +74,83 @@ export interface Watcher {
   onLost(requests: readonly RequestId[]): void
 }
 
-/** One server: a real replica, its disk, and what the coordinator thinks of it. */
-export class ChainServer {
-  readonly id: ServerId
-  readonly log = new ChainLog()
-  readonly store = new TurnStore()
-  /** Null while the process is down. */
-  core: Core | null = null
-  incarnation: Incarnation = asIncarnation(0)
+/** One server: a replica whose effects the world sees, and what the coordinator thinks of it. */
+export class ChainServer extends BareReplica<TurnStore> {
   leased = false
   /** The coordinator has declared this life over, whether or not the server knows. */
   expired = false
   clockOffset = 0
   /** Finished syncs that the core has not heard of yet. */
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
-  /** Flushes that the core waits for. */
-  flushes = 0
   readonly reports: ReplicaReport[] = []
   readonly requests = new Set<RequestId>()
+  readonly #world: ChainWorld
 
-  constructor(id: ServerId, onApply: (entry: Entry) => void) {
-    this.id = id
-    this.store.onApply = onApply
+  constructor(world: ChainWorld, self: ServerId, { limits = {}, core }: WorldOptions) {
+    super({ chain: CHAIN, self, store: new TurnStore(), limits, core })
+    this.#world = world
+    this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
   }
 
-  get up(): boolean {
-    return this.core !== null
+  protected get clock() {
+    return { nowMs: this.#world.nowMs + this.clockOffset, wallMs: 1_000_000 + this.#world.nowMs }
   }
 
-  /** Null while the process is down. */
-  get replica(): Replica | null {
-    return this.core?.replica ?? null
+  override handle(event: ReplicaEvent): void {
+    this.#world.note(() => `${this.id} <= ${describeEvent(event)}`)
+    if ('request' in event) this.requests.add(event.request)
+    const { replica } = this
+    const before = replica?.log.last
+    super.handle(deepFreeze(event))
+    if (event.type !== 'write' || replica === null || replica.log.last === before) return
+    const entry = replica.log.entryAt(replica.log.last)
+    if (entry !== null) this.#world.watcher?.onAppended(entry, event.command, this.clock.wallMs)
+  }
+
+  override endTurn(): void {
+    super.endTurn()
+    this.store.endTurn()
+    this.#world.afterTurn(this)
+  }
+
+  override persist(record: LogRecord): void {
+    if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
+    super.persist(deepFreeze(record))
+    this.#show({ type: 'persist', record })
+  }
+
+  override flushStore(): void {
+    super.flushStore()
+    this.#show({ type: 'flush-store' })
+  }
+
+  send(to: ServerId, message: ChainMessage): void {
+    this.#world.link(this, { id: to }).push(deepFreeze(message))
+    this.#show({ type: 'send', to, message }, () => `-> ${to} ${describeMessage(message)}`)
+  }
+
+  reply(request: RequestId, result: WriteResult | ReadResult | Failure): void {
+    this.#show({ type: 'reply', request, result }, () => `answers ${request}: ${JSON.stringify(result)}`)
+    if (!this.requests.delete(request)) throw new Violation(`${this.id} answers request ${request} twice`)
+    this.#world.watcher?.onReply(this, request, deepFreeze(result))
+  }
+
+  report(report: ReplicaReport): void {
+    this.reports.push(deepFreeze(report))
+    this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
+  }
+
+  recall(holder: Holder, key: Key): void {
+    this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
+  }
+
+  note(text: string): void {
+    this.#world.note(() => `    ${this.id}: ${text}`)
+  }
+
+  #show(effect: Effect, words?: () => string): void {
+    if (words !== undefined) this.#world.note(() => `    ${this.id} ${words()}`)
+    this.#world.onEffect?.(this, effect)
   }
 }
 
@@ -143,21 +174,17 @@ export class ChainWorld {
   /** Snapshots that replicas have begun to receive. */
   snapshots = 0
   readonly #queues = new Map<string, Link>()
-  readonly #limits: Partial<ChainLimits>
-  readonly #makeCore: (options: ReplicaOptions) => Core
+  readonly #siblings: boolean
   #requests = 0
 
   constructor(options: WorldOptions) {
     this.rng = options.rng ?? new Rng(options.seed)
     this.trace = options.trace ? [] : null
-    this.#limits = options.limits ?? {}
-    this.#makeCore = options.core ?? chainCore
-    this.servers = Array.from({ length: options.servers }, (_, i) => {
-      const server: ChainServer = new ChainServer(asServerId(`n${i + 1}`), (entry) =>
-        this.watcher?.onCommitted(server, entry),
-      )
-      return server
-    })
+    this.#siblings = options.siblings ?? false
+    this.servers = Array.from(
+      { length: options.servers },
+      (_, i) => new ChainServer(this, asServerId(`n${i + 1}`), options),
+    )
     for (const from of this.servers) {
       for (const to of this.servers) {
         if (from !== to) this.#queues.set(`${from.id} ${to.id}`, { from, to, messages: [] })
@@ -195,64 +222,11 @@ export class ChainWorld {
     return ++this.#requests as RequestId
   }
 
-  // One turn of one server.
-
-  turn(server: ChainServer, events: readonly ReplicaEvent[]): void {
-    const { core } = server
-    if (core === null) return
-    const { replica } = core
-    const wallMs = asMillis(1_000_000 + this.nowMs)
-    const clock = { type: 'clock', nowMs: asMillis(this.nowMs + server.clockOffset), wallMs } as const
-    core.step(clock, this.#outboxOf(server))
-    for (const event of events) {
-      this.note(() => `${server.id} <= ${describeEvent(event)}`)
-      if ('request' in event) server.requests.add(event.request)
-      const before = replica.log.last
-      core.step(deepFreeze(event), this.#outboxOf(server))
-      if (event.type !== 'write' || replica.log.last === before) continue
-      const entry = replica.log.entryAt(replica.log.last)
-      if (entry !== null) this.watcher?.onAppended(entry, event.command, wallMs)
-    }
-    core.step({ type: 'flush' }, this.#outboxOf(server))
-    server.store.endTurn()
-    if (core.siblings !== true) checkLinks(replica, (name) => this.server(asServerId(name)).replica)
+  afterTurn(server: ChainServer): void {
+    const { replica } = server
+    if (replica !== null && !this.#siblings)
+      checkLinks(replica, (name) => this.server(asServerId(name)).replica)
     this.onTurn?.(server)
-  }
-
-  #outboxOf(server: ChainServer) {
-    return {
-      persist: (record: LogRecord) => {
-        if (record.type === 'reset' && record.to.seq > 0) this.snapshots++
-        server.log.append(deepFreeze(record))
-        this.onEffect?.(server, { type: 'persist', record })
-      },
-      send: (to: ServerId, message: ChainMessage) => {
-        this.note(() => `    ${server.id} -> ${to} ${describeMessage(message)}`)
-        this.#queues.get(`${server.id} ${to}`)?.messages.push(deepFreeze(message))
-        this.onEffect?.(server, { type: 'send', to, message })
-      },
-      reply: (request: RequestId, result: WriteResult | ReadResult | Failure) => {
-        this.note(() => `    ${server.id} answers ${request}: ${JSON.stringify(result)}`)
-        if (!server.requests.delete(request))
-          throw new Violation(`${server.id} answers request ${request} twice`)
-        this.watcher?.onReply(server, request, deepFreeze(result))
-        this.onEffect?.(server, { type: 'reply', request, result })
-      },
-      report: (report: ReplicaReport) => {
-        this.note(() => `    ${server.id} reports ${report.state} in epoch ${report.epoch}`)
-        server.reports.push(deepFreeze(report))
-        this.onEffect?.(server, { type: 'report', report })
-      },
-      recall: (holder: Holder, key: Key) => {
-        this.note(() => `    ${server.id} asks ${holder.client} to return ${key}`)
-        this.onEffect?.(server, { type: 'recall', holder, key })
-      },
-      flushStore: () => {
-        server.flushes++
-        this.onEffect?.(server, { type: 'flush-store' })
-      },
-      note: (text: string) => this.note(() => `    ${server.id}: ${text}`),
-    }
   }
 
   // The network.
@@ -266,7 +240,7 @@ export class ChainWorld {
     return this.links.filter(({ to, messages }) => to.up && messages.length > 0)
   }
 
-  link(from: ChainServer, to: ChainServer): ChainMessage[] {
+  link(from: ChainServer, to: Pick<ChainServer, 'id'>): ChainMessage[] {
     return this.#queues.get(`${from.id} ${to.id}`)?.messages ?? []
   }
 
@@ -281,8 +255,8 @@ export class ChainWorld {
   breakLink(a: ChainServer, b: ChainServer): void {
     this.note(() => `link ${a.id} ${b.id} breaks`)
     for (const queue of [this.link(a, b), this.link(b, a)]) queue.length = this.rng.below(queue.length + 1)
-    this.turn(a, [{ type: 'peer-down', server: b.id }])
-    this.turn(b, [{ type: 'peer-down', server: a.id }])
+    a.turn([{ type: 'peer-down', server: b.id }])
+    b.turn([{ type: 'peer-down', server: a.id }])
   }
 
   // Disks.
@@ -296,7 +270,7 @@ export class ChainWorld {
 
   tellSynced(server: ChainServer): void {
     const synced = server.synced.shift()
-    if (synced !== undefined) this.turn(server, [synced])
+    if (synced !== undefined) server.turn([synced])
   }
 
   flushStore(server: ChainServer): void {
@@ -304,7 +278,7 @@ export class ChainWorld {
     server.store.flush()
     const events: ReplicaEvent[] = []
     for (; server.flushes > 0; server.flushes--) events.push({ type: 'store-flushed' })
-    if (events.length > 0) this.turn(server, events)
+    if (events.length > 0) server.turn(events)
   }
 
   /** Drops the front of the log that the store has flushed, as the runtime does. */
@@ -326,25 +300,19 @@ export class ChainWorld {
 
   start(server: ChainServer): void {
     if (server.up) return
-    server.incarnation = asIncarnation(server.incarnation + 1)
     server.clockOffset = this.rng.below(1_000_000)
     server.expired = false
     server.leased = true
-    const { id: self, incarnation, store } = server
-    const core = this.#makeCore({ chain: CHAIN, self, incarnation, store, limits: this.#limits })
-    this.note(() => `${self} starts, incarnation ${incarnation}`)
-    restoreReplica(core.replica, server.log.records, this.#outboxOf(server))
-    server.core = core
-    this.turn(server, [{ type: 'lease', untilMs: FOREVER }])
+    this.note(() => `${server.id} starts, incarnation ${server.incarnation + 1}`)
+    server.start()
   }
 
   crash(server: ChainServer): void {
     if (!server.up) return
-    server.core = null
+    server.crash()
     server.log.forget(this.rng.below(server.log.unsynced + 1))
     server.store.crash(this.rng)
     server.synced.length = 0
-    server.flushes = 0
     server.reports.length = 0
     this.reported.delete(server.id)
     this.note(() => `${server.id} crashes; its log keeps ${server.log.records.length} records`)
@@ -359,13 +327,13 @@ export class ChainWorld {
   lapseLease(server: ChainServer): void {
     if (!server.leased) return
     server.leased = false
-    this.turn(server, [{ type: 'lease', untilMs: asMillis(0) }])
+    server.turn([{ type: 'lease', untilMs: asMillis(0) }])
   }
 
   renewLease(server: ChainServer): void {
     if (server.leased || server.expired || !server.up) return
     server.leased = true
-    this.turn(server, [{ type: 'lease', untilMs: FOREVER }])
+    server.turn([{ type: 'lease', untilMs: FOREVER }])
   }
 
   /** The coordinator ends a session whose lease has run out. The server hears of it with its next session. */
@@ -379,7 +347,7 @@ export class ChainWorld {
   }
 
   tellSessionLost(server: ChainServer): void {
-    if (server.expired) this.turn(server, [{ type: 'session-lost' }])
+    if (server.expired) server.turn([{ type: 'session-lost' }])
   }
 
   openSession(server: ChainServer): void {
@@ -387,7 +355,7 @@ export class ChainWorld {
     server.incarnation = asIncarnation(server.incarnation + 1)
     server.expired = false
     server.leased = true
-    this.turn(server, [
+    server.turn([
       { type: 'incarnation', incarnation: server.incarnation },
       { type: 'lease', untilMs: FOREVER },
     ])
@@ -408,11 +376,11 @@ export class ChainWorld {
 
   /** A watch fires: it brings the newest configuration, or one that was the newest a moment ago. */
   tellConfig(server: ChainServer, config = this.config): void {
-    this.turn(server, [{ type: 'config', config }])
+    server.turn([{ type: 'config', config }])
   }
 }
 
-export function describeMessage(message: ChainMessage): string {
+function describeMessage(message: ChainMessage): string {
   const { type, ...rest } = message
   return `${type} ${JSON.stringify(rest)}`
 }

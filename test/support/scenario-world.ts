@@ -120,7 +120,7 @@ export class ScenarioWorld {
         return
       case 'tick':
         this.#running.nowMs += Number(first)
-        for (const server of this.#named(words.slice(1))) this.#running.turn(server, [{ type: 'tick' }])
+        for (const server of this.#named(words.slice(1))) server.turn([{ type: 'tick' }])
         return
       case 'wait':
         this.#running.nowMs += Number(first)
@@ -157,7 +157,7 @@ export class ScenarioWorld {
   }
 
   #turn(name: string | undefined, event: ReplicaEvent): void {
-    this.#running.turn(this.#server(name), [event])
+    this.#server(name).turn([event])
   }
 
   /**
@@ -188,7 +188,7 @@ export class ScenarioWorld {
     const link = { from: source, to: target, messages: this.#running.link(source, target) }
     const events = this.#running.take(link, count === undefined ? link.messages.length : Number(count))
     if (events.length === 0) this.#lines.push(`nothing is on the way from ${from} to ${to}`)
-    else this.#running.turn(target, events)
+    else target.turn(events)
   }
 
   /**
@@ -226,7 +226,7 @@ export class ScenarioWorld {
         ({ up, log, synced, flushes }) => up && log.unsynced + synced.length + flushes > 0,
       )
       if (busy.length === 0 && unsynced.length === 0) break
-      for (const link of busy) world.turn(link.to, world.take(link, link.messages.length))
+      for (const link of busy) link.to.turn(world.take(link, link.messages.length))
       for (const server of unsynced) {
         if (server.log.unsynced > 0) world.sync(server)
         while (server.synced.length > 0) world.tellSynced(server)

@@ -1,14 +1,14 @@
 /** One data server of the exploration: a real replica, its disk, and what an event makes both do. */
 import { Delegations } from '../../../chain/delegations.ts'
-import type { Outbox, ReplicaEvent } from '../../../chain/events.ts'
+import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { Log } from '../../../chain/log.ts'
-import { restoreReplica } from '../../../chain/restore.ts'
 import { createReplica, isHead, isTail, leaseLives, type Replica, selfMember } from '../../../chain/state.ts'
 import { type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
+import type { Addressee } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import type { Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
+import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
   asChainId,
@@ -25,14 +25,14 @@ import { stepWithout } from '../../broken/broken-replica.ts'
 import type { BrokenReplica } from '../../broken/rule.ts'
 import { deepFreeze } from '../../deep-freeze.ts'
 import type { Interner } from '../../interner.ts'
-import { ChainLog, type HeldEntries } from '../../server/chain-log.ts'
+import { BareReplica, FOREVER } from '../../server/bare-replica.ts'
+import type { HeldEntries } from '../../server/chain-log.ts'
 import { contentOf, ForgetfulStore } from '../../server/forgetful-store.ts'
 import { type CanonicalRules, canonicalText, plainText } from '../canonical.ts'
 import type { LocalMachine } from '../local-states.ts'
 
 export const CHAIN = asChainId('c0')
 export const KEY = asKey('k')
-export const FOREVER = asMillis(1e15)
 
 /** An event that may happen to one server. */
 export type ServerEvent =
@@ -123,17 +123,6 @@ interface ServerOptions {
   readonly packets: Interner<ChainMessage | null>
 }
 
-export interface ServerNode {
-  readonly id: ServerId
-  readonly log: ChainLog
-  readonly store: ForgetfulStore
-  replica: Replica | null
-  incarnation: number
-  nowMs: number
-  flushes: number
-  effects: ServerEffects
-}
-
 /** Time passes in steps of this length, each followed by a tick. */
 export const RETRY_MS = 250
 /** Start of the clock. It is so late that every time that was never set is long ago. */
@@ -220,13 +209,8 @@ export function serverMachine(
   options: ServerOptions,
 ): LocalMachine<ServerNode, ServerEvent, ServerEffects, ServerSummary> {
   return {
-    create: (root) => createServer(options, root),
-    apply: (node, event) => {
-      node.effects = { sends: [], others: [], notes: [] }
-      applyEvent(options, node, event)
-      if (options.durability !== undefined) countAsDurable(options, node)
-      return node.effects
-    },
+    create: (root) => new ServerNode(options, root),
+    apply: (node, event) => node.apply(event),
     canonical: (node) => {
       const { replica, log, store, incarnation, flushes } = node
       // Nobody will read this disk, and it has nothing left to sync.
@@ -250,81 +234,121 @@ export function serverMachine(
   }
 }
 
-function createServer(options: ServerOptions, root: number): ServerNode {
-  const id = options.ids[root]
-  if (id === undefined) throw new RangeError(`there is no server ${root}`)
-  const node: ServerNode = {
-    id,
-    log: new ChainLog(),
-    store: new ForgetfulStore(),
-    replica: null,
-    incarnation: 0,
-    nowMs: BEGINNING_MS,
-    flushes: 0,
-    effects: { sends: [], others: [], notes: [] },
+/** A replica whose effects are collected as data, for the model to carry out. */
+export class ServerNode extends BareReplica<ForgetfulStore> {
+  nowMs = BEGINNING_MS
+  readonly #options: ServerOptions
+  #effects: ServerEffects = { sends: [], others: [], notes: [] }
+
+  constructor(options: ServerOptions, root: number) {
+    const { ids, chains, limits, broken } = options
+    const self = ids[root]
+    if (self === undefined) throw new RangeError(`there is no server ${root}`)
+    super({
+      ...{ chain: chains?.[root] ?? CHAIN, self, limits, store: new ForgetfulStore() },
+      core: (given) => {
+        const replica = createReplica(given)
+        return { replica, step: (event, out) => stepWithout(broken, replica, deepFreeze(event), out) }
+      },
+    })
+    this.#options = options
+    this.store.onApply = (entry) => this.#effects.others.push({ type: 'committed', entry })
+    this.start()
   }
-  node.store.onApply = (entry) => node.effects.others.push({ type: 'committed', entry })
-  start(options, node)
-  return node
-}
 
-function start(options: ServerOptions, node: ServerNode): void {
-  node.incarnation++
-  const { id: self, store } = node
-  const incarnation = asIncarnation(node.incarnation)
-  const chain = options.chains?.[options.ids.indexOf(self)] ?? CHAIN
-  const replica = createReplica({ chain, self, incarnation, store, limits: options.limits })
-  node.replica = replica
-  restoreReplica(replica, node.log.records, outboxOf(options, node, replica))
-  turn(options, node, { type: 'lease', untilMs: FOREVER })
-}
-
-function applyEvent(options: ServerOptions, node: ServerNode, event: ServerEvent): void {
-  switch (event.type) {
-    case 'step':
-      return turn(options, node, event.event)
-    case 'sync': {
-      node.log.syncNext()
-      const durable = node.log.durableEvent()
-      return durable === null ? undefined : turn(options, node, durable)
-    }
-    case 'flush-store':
-      node.store.seal()
-      node.store.flushSealed()
-      for (; node.flushes > 0; node.flushes--) turn(options, node, { type: 'store-flushed' })
-      return
-    case 'crash':
-      node.replica = null
-      node.flushes = 0
-      if (!options.restarts) node.log.forget(0)
-      return
-    case 'start': {
-      const { records, batches } = crashChoices(node)[event.choice] ?? { records: 0, batches: 1 }
-      node.log.forget(records)
-      node.store.seal()
-      node.store.forget(batches)
-      return start(options, node)
-    }
-    case 'new-session':
-      node.incarnation++
-      turn(options, node, { type: 'session-lost' })
-      turn(options, node, { type: 'incarnation', incarnation: asIncarnation(node.incarnation) })
-      return turn(options, node, { type: 'lease', untilMs: FOREVER })
-    case 'time':
-      node.nowMs += event.ms
-      return turn(options, node, { type: 'tick' })
-    default:
-      return event satisfies never
+  apply(event: ServerEvent): ServerEffects {
+    this.#effects = { sends: [], others: [], notes: [] }
+    this.#onEvent(event)
+    if (this.#options.durability !== undefined) this.#countAsDurable()
+    return this.#effects
   }
-}
 
-function countAsDurable(options: ServerOptions, node: ServerNode): void {
-  const { log, replica } = node
-  for (let told = -1; replica !== null && told < log.lastPosition; ) {
-    told = log.lastPosition
-    if (options.durability === 'sync') log.onSynced(told)
-    const durable = log.durableEvent(told)
-    if (durable !== null && durable.position.seq > replica.walDurable) turn(options, node, durable)
+  #onEvent(event: ServerEvent): void {
+    const { log, store } = this
+    switch (event.type) {
+      case 'step':
+        return this.turn([event.event])
+      case 'sync': {
+        log.syncNext()
+        const durable = log.durableEvent()
+        return durable === null ? undefined : this.turn([durable])
+      }
+      case 'flush-store':
+        store.seal()
+        store.flushSealed()
+        for (; this.flushes > 0; this.flushes--) this.turn([{ type: 'store-flushed' }])
+        return
+      case 'crash':
+        if (!this.#options.restarts) log.forget(0)
+        return this.crash()
+      case 'start': {
+        const { records, batches } = crashChoices(this)[event.choice] ?? { records: 0, batches: 1 }
+        log.forget(records)
+        store.seal()
+        store.forget(batches)
+        return this.start()
+      }
+      case 'new-session':
+        this.incarnation = asIncarnation(this.incarnation + 1)
+        this.turn([{ type: 'session-lost' }])
+        this.turn([{ type: 'incarnation', incarnation: this.incarnation }])
+        return this.turn([{ type: 'lease', untilMs: FOREVER }])
+      case 'time':
+        this.nowMs += event.ms
+        return this.turn([{ type: 'tick' }])
+      default:
+        return event satisfies never
+    }
+  }
+
+  #countAsDurable(): void {
+    const { log, replica } = this
+    for (let told = -1; replica !== null && told < log.lastPosition; ) {
+      told = log.lastPosition
+      if (this.#options.durability === 'sync') log.onSynced(told)
+      const durable = log.durableEvent(told)
+      if (durable !== null && durable.position.seq > replica.walDurable) this.turn([durable])
+    }
+  }
+
+  protected get clock() {
+    return { nowMs: this.nowMs, wallMs: this.nowMs }
+  }
+
+  override persist(record: LogRecord): void {
+    super.persist(deepFreeze(record))
+  }
+
+  send(to: ServerId, message: ChainMessage): void {
+    this.#effects.sends.push({ to: this.#options.ids.indexOf(to), packet: this.#packetOf(message) })
+  }
+
+  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+    if (typeof to === 'object') this.send(to.server, message)
+    else this.#effects.others.push({ type: 'to-chain', chain, to, packet: this.#packetOf(message) })
+  }
+
+  #packetOf(message: ChainMessage): number {
+    const { broken, packets } = this.#options
+    const plain = deepFreeze(withoutTime((this.replica && broken.sends?.(this.replica, message)) ?? message))
+    return packets.id(plainText(plain), plain)
+  }
+
+  isSynced(): boolean {
+    return this.#options.durability !== 'memory'
+  }
+
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+    if (result.type === 'changes') throw new Error('nobody watches here')
+    this.#effects.others.push({ type: 'reply', request, result })
+  }
+
+  report(report: ReplicaReport): void {
+    this.#effects.others.push({ type: 'report', report })
+  }
+
+  note(text: string): void {
+    this.#effects.notes.push(text)
   }
 }
 
@@ -339,46 +363,6 @@ function crashChoices({ log, store }: ServerNode): { records: number; batches: n
     if (store.hasUnflushed) choices.push({ records, batches: 0 })
   }
   return choices
-}
-
-/** One turn of the server's loop, with one event in it. */
-function turn(options: ServerOptions, node: ServerNode, event: ReplicaEvent): void {
-  const { replica } = node
-  if (replica === null) return
-  const out = outboxOf(options, node, replica)
-  const clock = { type: 'clock', nowMs: asMillis(node.nowMs), wallMs: asMillis(node.nowMs) } as const
-  for (const part of [clock, deepFreeze(event), { type: 'flush' } as const])
-    stepWithout(options.broken, replica, part, out)
-}
-
-function outboxOf(options: ServerOptions, node: ServerNode, replica: Replica): Outbox {
-  const { broken, ids, packets, durability } = options
-  const packetOf = (message: ChainMessage): number => {
-    const plain = deepFreeze(withoutTime(broken.sends?.(replica, message) ?? message))
-    return packets.id(plainText(plain), plain)
-  }
-  const send = (to: ServerId, message: ChainMessage) =>
-    node.effects.sends.push({ to: ids.indexOf(to), packet: packetOf(message) })
-  return {
-    persist: (record) => {
-      node.log.append(deepFreeze(record))
-    },
-    send,
-    tellChain: (chain, to, message) => {
-      if (typeof to === 'object') send(to.server, message)
-      else node.effects.others.push({ type: 'to-chain', chain, to, packet: packetOf(message) })
-    },
-    isSynced: () => durability !== 'memory',
-    reply: (request, result) => {
-      if (result.type === 'changes') throw new Error('nobody watches here')
-      node.effects.others.push({ type: 'reply', request, result })
-    },
-    report: (report) => node.effects.others.push({ type: 'report', report }),
-    flushStore: () => {
-      node.flushes++
-    },
-    note: (text) => node.effects.notes.push(text),
-  }
 }
 
 function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSummary {

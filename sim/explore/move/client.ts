@@ -9,8 +9,8 @@ import type { ClientMessage, ServerMessage } from '../../../protocol/client-mess
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, asRequestId, asRequestNumber, asSessionId, type Key } from '../../../protocol/ids.ts'
 import { slotOf } from '../../../protocol/slots.ts'
+import { FOREVER } from '../../server/bare-replica.ts'
 import { plainText } from '../canonical.ts'
-import { FOREVER } from '../chain/server.ts'
 import type { LocalMachine } from '../local-states.ts'
 import { CHAINS } from './scope.ts'
 

@@ -1,0 +1,112 @@
+/**
+ * One replica with its log and its store, without a data server around it. Its user decides when an event
+ * arrives, when a turn ends and when the disk is done. The explorer, the step tests and the papers' figures
+ * each say in a subclass where messages and answers go.
+ */
+import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { MemoryStore } from '../../chain/memory-store.ts'
+import { restoreReplica } from '../../chain/restore.ts'
+import { createReplica, type Replica, type ReplicaOptions } from '../../chain/state.ts'
+import { step } from '../../chain/step.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
+import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
+import { ChainLog } from './chain-log.ts'
+
+export const FOREVER = asMillis(1e15)
+
+/** A protocol at one server: its copy, and what one event does to it. */
+export interface Core {
+  readonly replica: Replica
+  step(event: ReplicaEvent, out: Outbox): void
+}
+
+interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
+  readonly store: Store
+  /** Makes the core of each life. Default: the chain's. */
+  readonly core?: ((options: ReplicaOptions) => Core) | undefined
+}
+
+export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
+  readonly id: ServerId
+  readonly log = new ChainLog()
+  readonly store: Store
+  incarnation = asIncarnation(0)
+  /** Number of flushes of the store that the core waits for. */
+  flushes = 0
+  readonly #options: BareOptions<Store>
+  #core: Core | null = null
+
+  constructor(options: BareOptions<Store>) {
+    this.id = options.self
+    this.store = options.store
+    this.#options = options
+  }
+
+  /** The time that the replica is told at the beginning of a turn. */
+  protected abstract get clock(): { readonly nowMs: number; readonly wallMs: number }
+  abstract send(to: ServerId, message: ChainMessage): void
+  abstract reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
+  abstract report(report: ReplicaReport): void
+  abstract note(text: string): void
+
+  persist(record: LogRecord): void {
+    this.log.append(record)
+  }
+
+  flushStore(): void {
+    this.flushes++
+  }
+
+  /** Null while the process is down. */
+  get replica(): Replica | null {
+    return this.#core?.replica ?? null
+  }
+
+  get up(): boolean {
+    return this.#core !== null
+  }
+
+  /** Begins a life with what log and store hold, under a lease that does not end. */
+  start(incarnation = this.incarnation + 1): void {
+    const { core: makeCore = chainCore, ...options } = this.#options
+    this.incarnation = asIncarnation(incarnation)
+    const core = makeCore({ ...options, incarnation: this.incarnation })
+    restoreReplica(core.replica, this.log.records, this)
+    this.#core = core
+    this.turn([{ type: 'lease', untilMs: FOREVER }])
+  }
+
+  /** Ends the process. The caller decides what log and store forget. */
+  crash(): void {
+    this.#core = null
+    this.flushes = 0
+  }
+
+  /** Runs one turn with these events. A process that is down does nothing. */
+  turn(events: readonly ReplicaEvent[]): void {
+    if (!this.up) return
+    this.tellTime()
+    for (const event of events) this.handle(event)
+    this.endTurn()
+  }
+
+  tellTime(): void {
+    const { nowMs, wallMs } = this.clock
+    this.#core?.step({ type: 'clock', nowMs: asMillis(nowMs), wallMs: asMillis(wallMs) }, this)
+  }
+
+  handle(event: ReplicaEvent): void {
+    this.#core?.step(event, this)
+  }
+
+  endTurn(): void {
+    this.#core?.step({ type: 'flush' }, this)
+  }
+}
+
+function chainCore(options: ReplicaOptions): Core {
+  const replica = createReplica(options)
+  return { replica, step: (event, out) => step(replica, event, out) }
+}
