@@ -170,7 +170,9 @@ export class Connection {
   }
 
   #transmit(from: End, to: End, parcel: Parcel): void {
-    const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
+    const { prices } = this.#network.model
+    const leftUs = prices ? from.process.occupyCard(prices.cardUs(parcel.body)) : this.#scheduler.nowUs
+    const arrivalUs = leftUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.coming.push(parcel)
     parcel.dueUs = to.lastArrivalUs
@@ -216,6 +218,8 @@ export class Connection {
     if (parcel.dropped) return
     this.#network.delivered++
     if (!to.process.alive || to.process.life !== to.life) return
+    const { prices } = this.#network.model
+    if (prices) to.process.occupy(prices.cpuUs(parcel.body))
     to.arrived.push(parcel)
     to.process.run(to === this.#near ? this.#receiveNear : this.#receiveFar)
   }

@@ -14,6 +14,16 @@ export interface NetworkModel {
   readonly breakAfterUs: readonly [number, number]
   /** A dial to a host that does not answer fails after this time. */
   readonly dialTimeoutUs: number
+  /** Absent: messages cost nothing but their latency. */
+  readonly prices?: MessagePrices
+}
+
+/** What a message costs at its two ends, in microseconds, for worlds that measure. */
+export interface MessagePrices {
+  /** Time that the sender's network card needs for it. The latency begins after that. */
+  cardUs(body: unknown): number
+  /** Time that the receiver is busy with it. Its effects come after that. */
+  cpuUs(body: unknown): number
 }
 
 export const LAN: NetworkModel = {

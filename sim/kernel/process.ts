@@ -42,6 +42,7 @@ export class SimProcess {
   #held: (() => void)[] | null = null
   /** The process is paused or busy until this time. */
   #busyUntilUs = 0
+  #cardBusyUntilUs = 0
   #costUs = 0
   #clockRate = 1
   #clockUs = 0
@@ -96,6 +97,7 @@ export class SimProcess {
     this.#held = null
     this.#turnEnds = []
     this.#busyUntilUs = 0
+    this.#cardBusyUntilUs = 0
     this.#costUs = 0
     for (const listener of this.#crashListeners.splice(0)) listener()
   }
@@ -137,6 +139,12 @@ export class SimProcess {
     const fromUs = Math.max(this.#busyUntilUs, this.kernel.scheduler.nowUs)
     this.#busyUntilUs = fromUs + us
     return fromUs
+  }
+
+  /** Keeps the network card busy for this long, after its other messages. @returns when it is done. */
+  occupyCard(us: number): number {
+    this.#cardBusyUntilUs = Math.max(this.#cardBusyUntilUs, this.kernel.scheduler.nowUs) + us
+    return this.#cardBusyUntilUs
   }
 
   // Doing things.

@@ -1,0 +1,84 @@
+import { describe, expect, test } from 'vitest'
+import { LAN } from '../../sim/kernel/network.ts'
+import { Rng } from '../../sim/kernel/rng.ts'
+import { World } from '../../sim/kernel/world.ts'
+
+/** Each message is a number of bytes. A card sends ten a microsecond, and a receiver needs 7 us for any. */
+const prices = { cardUs: (bytes: unknown) => Number(bytes) / 10, cpuUs: () => 7 }
+
+function machine(turnUs = 0) {
+  const network = { ...LAN, latencyUs: [100, 100], slowShare: 0, prices } as const
+  const world = new World({ rng: new Rng(1), network, turnUs })
+  const process = world.addProcess('a')
+  process.start(() => {})
+  const work = (us: number, action: () => void) => {
+    process.occupy(us)
+    process.run(action)
+  }
+  return { world, scheduler: world.scheduler, process, work }
+}
+
+describe('events with a price', () => {
+  test('a busy processor does one over the service time a second, fractions of microseconds included', () => {
+    const { scheduler, work } = machine()
+    let done = 0
+    for (let i = 0; i < 10_000; i++) work(48.66, () => done++)
+    scheduler.runFor(200_000)
+    expect(done).toBe(Math.floor(200_000 / 48.66))
+  })
+
+  test('an idle processor takes work at once', () => {
+    const { scheduler, work } = machine()
+    const doneUs: number[] = []
+    for (const atUs of [1000, 5000]) scheduler.at(atUs, () => work(30, () => doneUs.push(scheduler.nowUs)))
+    scheduler.runFor(1e6)
+    expect(doneUs).toEqual([1030, 5030])
+  })
+
+  test.each([
+    ['each event is a turn of its own', 0, ['1 at 10', '1 at 20', '1 at 30', '1 at 40']],
+    ['a turn that gathers ends after the work that waits', 1, ['4 at 40']],
+  ])('%s', (_, turnUs, expected) => {
+    const { scheduler, process, work } = machine(turnUs)
+    const turns: string[] = []
+    let inTurn = 0
+    const endTurn = () => {
+      turns.push(`${inTurn} at ${scheduler.nowUs}`)
+      inTurn = 0
+    }
+    for (let i = 0; i < 4; i++)
+      work(10, () => {
+        inTurn++
+        process.atTurnEnd(endTurn)
+      })
+    scheduler.runFor(1e6)
+    expect(turns).toEqual(expected)
+  })
+
+  test('the card sends one message behind the other, and the receiver pays before it hears one', () => {
+    const { world, scheduler, process } = machine()
+    const heardUs: number[] = []
+    const events = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
+    const receiver = world.addProcess('b')
+    receiver.start(() => world.network.listen(receiver, 'door', () => events))
+    const link = world.network.dial(process, 'b', 'door', events)
+    scheduler.runFor(1000)
+    link.send(500)
+    link.send(500)
+    scheduler.runFor(1000)
+    expect(heardUs).toEqual([1000 + 50 + 100 + 7, 1000 + 100 + 100 + 7])
+  })
+
+  test('a process that crashes forgets what waited, and works again', () => {
+    const { scheduler, process, work } = machine()
+    const done: string[] = []
+    work(1000, () => done.push('before'))
+    process.occupyCard(1000)
+    scheduler.runFor(5)
+    process.crash()
+    process.start(() => work(10, () => done.push(`after, at ${scheduler.nowUs}`)))
+    expect(process.occupyCard(10)).toBe(15)
+    scheduler.runFor(1e6)
+    expect(done).toEqual(['after, at 15'])
+  })
+})
