@@ -2,7 +2,7 @@
 import type { Point, Results, Run } from '../results.ts'
 import { spreadOf } from '../statistics.ts'
 import { usualHeadline } from '../summary.ts'
-import type { MeasuredNumbers } from './cluster/costs.ts'
+import type { MeasuredNumbers } from './costs.ts'
 
 /**
  * Share of the head's CPU time that is assumed for acks. An ack is a watermark for a whole batch, so its

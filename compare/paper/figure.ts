@@ -1,5 +1,5 @@
 import type { Figure } from '../results.ts'
-import { type Costs, pace } from './cluster/costs.ts'
+import { type Costs, pace } from './costs.ts'
 
 /** Options for making a figure. */
 export interface FigureOptions {

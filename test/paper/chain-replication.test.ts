@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { hoursToUnavailable, type Placement } from '../../compare/paper/chain-replication/placement.ts'
 import { throughputOf } from '../../compare/paper/chain-replication/single-chain.ts'
 import { cr6Updates } from '../../compare/paper/chain-replication/volumes.ts'
-import { emulabCosts } from '../../compare/paper/cluster/costs.ts'
+import { emulabCosts } from '../../compare/paper/costs.ts'
 
 describe('Chain Replication’s figures', () => {
   test('4: a chain is never slower than primary/backup, and weak reads lose once there are enough updates', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { ChainManager } from '../../compare/paper/cluster/chain-manager.ts'
-import { CHAIN, closedReads, openWrites } from '../../compare/paper/cluster/clients.ts'
+import { ChainManager } from '../../compare/paper/chain-manager.ts'
+import { CHAIN, closedReads, openWrites } from '../../compare/paper/clients.ts'
 import {
   type Costs,
   emulabCosts,
@@ -8,9 +8,9 @@ import {
   pace,
   readTimeUs,
   slowed,
-} from '../../compare/paper/cluster/costs.ts'
-import { Meter } from '../../compare/paper/cluster/meter.ts'
+} from '../../compare/paper/costs.ts'
 import { formedChain, measureChain } from '../../compare/paper/craq/chain-load.ts'
+import { Meter } from '../../compare/paper/meter.ts'
 
 const quick = { costs: emulabCosts, bytes: 500, measureMs: 100 }
 

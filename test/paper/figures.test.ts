@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { emulabCosts } from '../../compare/paper/cluster/costs.ts'
+import { emulabCosts } from '../../compare/paper/costs.ts'
 import { PAPER_FIGURES, paperFigures } from '../../compare/paper/figures.ts'
 import type { Figure } from '../../compare/results.ts'
 import { figureText } from './figure-text.ts'

@@ -1,7 +1,7 @@
 import { headOf, tailOf } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import type { Rng } from '../../../sim/kernel/rng.ts'
-import { GET, putOf, type Service } from '../cluster/clients.ts'
+import { GET, putOf, type Service } from '../clients.ts'
 import { type PaperCluster, WEAK } from '../cluster/cluster.ts'
 
 const UPDATE = putOf(1)

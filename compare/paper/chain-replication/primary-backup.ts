@@ -2,9 +2,9 @@ import type { ReadResult } from '../../../protocol/commands.ts'
 import { asSeq } from '../../../protocol/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { Scheduler } from '../../../sim/kernel/scheduler.ts'
-import type { Send, Service } from '../cluster/clients.ts'
-import type { Costs } from '../cluster/costs.ts'
+import type { Send, Service } from '../clients.ts'
 import { Machine } from '../cluster/machine.ts'
+import type { Costs } from '../costs.ts'
 
 const ANSWER: ReadResult = { type: 'values', values: [], committed: true, at: asSeq(0) }
 

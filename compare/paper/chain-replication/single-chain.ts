@@ -4,11 +4,11 @@
  */
 
 import type { Figure } from '../../results.ts'
-import { CHAIN, closedMix } from '../cluster/clients.ts'
+import { CHAIN, closedMix } from '../clients.ts'
 import { PaperCluster } from '../cluster/cluster.ts'
-import { chainReplicationCosts as costs } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { chainReplicationCosts as costs } from '../costs.ts'
 import { type FigureOptions, line, type Points, points, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 import { chainService } from './chain-service.ts'
 import { PrimaryBackup } from './primary-backup.ts'
 

@@ -2,12 +2,12 @@
 
 import { asChainId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { Figure } from '../../results.ts'
-import { ChainManager } from '../cluster/chain-manager.ts'
-import { closedMix, type Service } from '../cluster/clients.ts'
+import { ChainManager } from '../chain-manager.ts'
+import { closedMix, type Service } from '../clients.ts'
 import { PaperCluster } from '../cluster/cluster.ts'
-import { chainReplicationCosts as costs } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { chainReplicationCosts as costs } from '../costs.ts'
 import { type FigureOptions, line, type Points, points, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 import { chainService } from './chain-service.ts'
 
 const S = 1e6

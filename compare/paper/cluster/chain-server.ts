@@ -19,7 +19,7 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import type { Scheduler } from '../../../sim/kernel/scheduler.ts'
-import type { Costs } from './costs.ts'
+import type { Costs } from '../costs.ts'
 import { Machine } from './machine.ts'
 
 export type Result = WriteResult | ReadResult | Failure

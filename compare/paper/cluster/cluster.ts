@@ -17,8 +17,8 @@ import {
 } from '../../../protocol/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { Scheduler } from '../../../sim/kernel/scheduler.ts'
+import type { Costs } from '../costs.ts'
 import { type Answer, ChainServer, type Packet, type Result, type Surroundings } from './chain-server.ts'
-import type { Costs } from './costs.ts'
 
 interface ClusterOptions {
   readonly seed: number

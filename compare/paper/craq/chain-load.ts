@@ -2,10 +2,10 @@
  * One chain under load, as in most of CRAQ's figures: readers in a closed loop, and writers of one object at
  * a rate.
  */
-import { CHAIN, closedReads, openWrites, putOf, type Readers, writeOnce } from '../cluster/clients.ts'
+import { CHAIN, closedReads, openWrites, putOf, type Readers, writeOnce } from '../clients.ts'
 import { PaperCluster } from '../cluster/cluster.ts'
-import { type Costs, pace } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { type Costs, pace } from '../costs.ts'
+import { Meter } from '../meter.ts'
 
 interface ChainLoad {
   readonly costs: Costs

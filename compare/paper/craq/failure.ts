@@ -3,12 +3,12 @@
  * comes back.
  */
 import type { Figure } from '../../results.ts'
-import { ChainManager } from '../cluster/chain-manager.ts'
-import { CHAIN, closedReads, openWrites } from '../cluster/clients.ts'
+import { ChainManager } from '../chain-manager.ts'
+import { CHAIN, closedReads, openWrites } from '../clients.ts'
 import type { PaperCluster } from '../cluster/cluster.ts'
-import { pace, slowed } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { pace, slowed } from '../costs.ts'
 import { type FigureOptions, type Points, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 import { formedChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const S = 1e6

@@ -1,9 +1,9 @@
 /** CRAQ's figure 9: the latency of reads and writes on an idle chain and on a busy one. */
 import type { Figure } from '../../results.ts'
-import { closedReads, openWrites } from '../cluster/clients.ts'
-import { pace } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { closedReads, openWrites } from '../clients.ts'
+import { pace } from '../costs.ts'
 import { type FigureOptions, line, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 import { formedChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const QUANTILES = [50, 95, 99]

@@ -1,10 +1,10 @@
 /** CRAQ's figures 4 to 8: the rate of reads, and the effect of writes on it. */
 import type { Figure } from '../../results.ts'
-import { closedWrites, type Readers, testAndSets } from '../cluster/clients.ts'
+import { closedWrites, type Readers, testAndSets } from '../clients.ts'
 import type { PaperCluster } from '../cluster/cluster.ts'
-import { type Costs, pace } from '../cluster/costs.ts'
-import { Meter } from '../cluster/meter.ts'
+import { type Costs, pace } from '../costs.ts'
 import { type FigureOptions, line, type Points, pacedRates, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 import { formedChain, measureChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const SMALL = 500

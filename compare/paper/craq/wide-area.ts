@@ -2,10 +2,10 @@
 
 import { servingMembers, tailOf } from '../../../protocol/chain-config.ts'
 import type { Figure } from '../../results.ts'
-import { CHAIN, closedReads, openWrites, type Readers } from '../cluster/clients.ts'
+import { CHAIN, closedReads, openWrites, type Readers } from '../clients.ts'
 import { PaperCluster } from '../cluster/cluster.ts'
-import { Meter } from '../cluster/meter.ts'
 import { type FigureOptions, line, points, rounded, simulated } from '../figure.ts'
+import { Meter } from '../meter.ts'
 
 /** Round-trip time between the sites. */
 const BETWEEN_MS = 80

@@ -1,5 +1,5 @@
-import type { Scheduler } from '../../../sim/kernel/scheduler.ts'
-import type { Outcome } from './cluster.ts'
+import type { Scheduler } from '../../sim/kernel/scheduler.ts'
+import type { Outcome } from './cluster/cluster.ts'
 
 interface Span {
   /** What clients see in this time from now on does not count. Default: 0. */

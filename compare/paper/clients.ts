@@ -2,12 +2,12 @@
  * Clients of the simulated cluster: closed loops that send the next request as soon as they have an answer,
  * and writers with a rate. A meter counts what they see.
  */
-import { type ChainConfig, headOf, memberOf, servingMembers, tailOf } from '../../../protocol/chain-config.ts'
-import type { ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
-import { asChainId, asKey, asMillis, type ServerId } from '../../../protocol/ids.ts'
-import type { Rng } from '../../../sim/kernel/rng.ts'
-import type { Scheduler } from '../../../sim/kernel/scheduler.ts'
-import type { Outcome, PaperCluster } from './cluster.ts'
+import { type ChainConfig, headOf, memberOf, servingMembers, tailOf } from '../../protocol/chain-config.ts'
+import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import { asChainId, asKey, asMillis, type ServerId } from '../../protocol/ids.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Scheduler } from '../../sim/kernel/scheduler.ts'
+import type { Outcome, PaperCluster } from './cluster/cluster.ts'
 import type { Meter } from './meter.ts'
 
 export const CHAIN = asChainId('c0')

@@ -1,8 +1,8 @@
-import type { Member } from '../../../protocol/chain-config.ts'
-import { tailOf } from '../../../protocol/chain-config.ts'
-import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import type { ChainId, ServerId } from '../../../protocol/ids.ts'
-import type { PaperCluster } from './cluster.ts'
+import type { Member } from '../../protocol/chain-config.ts'
+import { tailOf } from '../../protocol/chain-config.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import type { PaperCluster } from './cluster/cluster.ts'
 
 /**
  * The manager's part in a failure, by the rules of the chain (ARCHITECTURE §4). It drops a dead server once
