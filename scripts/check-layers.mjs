@@ -59,7 +59,6 @@ const PORTABLE = [
   'sim/explore',
   'replication/quorum',
   'replication/primary-backup',
-  'compare/paper/cluster',
   'compare/paper/craq',
   'compare/paper/chain-replication',
 ]

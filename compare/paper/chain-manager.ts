@@ -1,31 +1,50 @@
-import type { Member } from '../../protocol/chain-config.ts'
-import { tailOf } from '../../protocol/chain-config.ts'
+import type { ReplicaEvent } from '../../chain/events.ts'
+import { type ChainConfig, type Joiner, type Member, tailOf } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
-import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import type { PaperCluster } from './cluster/cluster.ts'
+import { asEpoch, asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import type { Scheduler } from '../../sim/kernel/scheduler.ts'
+import type { PricedServer } from './priced-server.ts'
+
+/** The parts of its world that the manager uses. */
+interface Surroundings extends Pick<PricedServer['world'], 'costs' | 'tickUs'> {
+  readonly scheduler: Scheduler
+  server(id: ServerId): PricedServer
+  giveUpOnTheDead(chain: ChainId): void
+}
 
 /**
- * The manager's part in a failure, by the rules of the chain (ARCHITECTURE §4). It drops a dead server once
- * the failure is noticed, and lets a server join at the tail. It appends the joiner when that has caught up,
- * and marks it as serving after the handoff.
+ * A manager that does what a figure says, by the rules of the chain (ARCHITECTURE §4). It drops a dead
+ * server, and lets a server join at the tail. It appends the joiner when that has caught up, and marks it as
+ * serving after the handoff. News to it and from it takes as long as one message.
  */
 export class ChainManager {
-  readonly #cluster: PaperCluster
+  /** Configurations that the manager has written. */
+  readonly configs = new Map<ChainId, ChainConfig>()
+  /** Configurations that replicas and clients have heard of. */
+  readonly map = new Map<ChainId, ChainConfig>()
+  readonly #world: Surroundings
   /** Servers that will join each chain next, in order. */
   readonly #waiting = new Map<ChainId, ServerId[]>()
 
-  constructor(cluster: PaperCluster) {
-    this.#cluster = cluster
-    cluster.onReport = (chain, report) => this.#onReport(chain, report)
+  constructor(world: Surroundings) {
+    this.#world = world
+  }
+
+  /** Forms a new chain of these servers, head first. It serves as soon as its links are made. */
+  form(chain: ChainId, servers: readonly PricedServer[]): void {
+    this.#publish(
+      chain,
+      servers.map((server) => ({ ...lifeOf(server), serving: true, leaving: false })),
+    )
   }
 
   /** The session of this server has ended, so its chain drops it. */
   evict(chain: ChainId, server: ServerId): void {
-    const config = this.#cluster.configs.get(chain)
+    const config = this.configs.get(chain)
     if (config === undefined) return
     const members = config.members.filter((member) => member.server !== server)
     const joining = config.joining?.server === server ? null : config.joining
-    this.#cluster.publish(chain, members, joining)
+    this.#publish(chain, members, joining)
     this.#next(chain)
   }
 
@@ -35,31 +54,65 @@ export class ChainManager {
     this.#next(chain)
   }
 
+  hear(chain: ChainId, report: ReplicaReport): void {
+    this.#world.scheduler.after(this.#world.costs.latencyUs, () => this.#onReport(chain, report))
+  }
+
   #next(chain: ChainId): void {
-    const config = this.#cluster.configs.get(chain)
+    const config = this.configs.get(chain)
     const waiting = this.#waiting.get(chain)
     if (config === undefined || waiting === undefined || config.joining !== null) return
     if (config.members.some((member) => !member.serving || waiting[0] === member.server)) return
     const server = waiting.shift()
     if (server === undefined) return
-    const { incarnation } = this.#cluster.server(server)
-    this.#cluster.publish(chain, config.members, { server, incarnation })
+    this.#publish(chain, config.members, lifeOf(this.#world.server(server)))
   }
 
   #onReport(chain: ChainId, report: ReplicaReport): void {
-    const config = this.#cluster.configs.get(chain)
+    const config = this.configs.get(chain)
     // It speaks of another epoch, so it is void (trap 14)
     if (config === undefined || report.epoch !== config.epoch) return
     const { server, incarnation } = report
     if (report.state === 'synced' && config.joining?.server === server) {
       const member: Member = { server, incarnation, serving: false, leaving: false }
-      this.#cluster.publish(chain, [...config.members, member])
+      this.#publish(chain, [...config.members, member])
     } else if (report.state === 'serving' && tailOf(config)?.server === server) {
       const members = config.members.map((member) =>
         member.server === server ? { ...member, serving: true } : member,
       )
-      this.#cluster.publish(chain, members)
+      this.#publish(chain, members)
       this.#next(chain)
     }
   }
+
+  #publish(chain: ChainId, members: readonly Member[], joining: Joiner | null = null): void {
+    const { scheduler, costs, tickUs } = this.#world
+    const before = this.configs.get(chain)
+    const config: ChainConfig = {
+      chain,
+      epoch: asEpoch((before?.epoch ?? 0) + 1),
+      slots: [],
+      members,
+      joining,
+    }
+    this.configs.set(chain, config)
+    const named = [...(before?.members ?? []), before?.joining, ...members, joining]
+    const concerned = new Set(named.flatMap((one) => one?.server ?? []))
+    const tell = (event: ReplicaEvent) => {
+      for (const id of concerned) this.#world.server(id).tell(chain, event)
+    }
+    scheduler.after(costs.latencyUs, () => {
+      this.map.set(chain, config)
+      this.#world.giveUpOnTheDead(chain)
+      tell({ type: 'config', config })
+    })
+    if (tickUs !== null || before === undefined) return
+    for (let afterUs = 300_000; afterUs < 5e6; afterUs *= 2)
+      scheduler.after(afterUs, () => tell({ type: 'tick' }))
+  }
 }
+
+const lifeOf = ({ id, process }: PricedServer): Joiner => ({
+  server: id,
+  incarnation: asIncarnation(process.life),
+})

@@ -1,5 +1,5 @@
 /**
- * Clients of the simulated cluster: closed loops that send the next request as soon as they have an answer,
+ * Clients of the papers' figures: closed loops that send the next request as soon as they have an answer,
  * and writers with a rate. A meter counts what they see.
  */
 import { type ChainConfig, headOf, memberOf, servingMembers, tailOf } from '../../protocol/chain-config.ts'
@@ -7,8 +7,9 @@ import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, type ServerId } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
-import type { Outcome, PaperCluster } from './cluster/cluster.ts'
-import type { Meter } from './meter.ts'
+import type { Meter, Outcome } from './meter.ts'
+import type { Answer } from './packets.ts'
+import type { Done, PaperWorld } from './paper-world.ts'
 
 export const CHAIN = asChainId('c0')
 const KEY = asKey('object')
@@ -25,8 +26,10 @@ export const putOf = (bytes: number): WriteCommand & { type: 'put' } => ({
 /** After a failure a client waits this long before it looks at the map again. */
 const RETRY_US = 5000
 
-/** Sends one request. `done` gets no result where there is nobody who could answer it. */
-export type Send = (done: (outcome: Pick<Outcome, 'result'> & Partial<Outcome>) => void) => void
+/** Sends one request. `done` gets null where nobody could answer it. */
+export type Send = (done: Done) => void
+
+type OnDone = (outcome: Outcome & Omit<Answer, 'request'>) => void
 
 /**
  * Sends a request, and repeats it until it succeeds. `onDone` hears how long all of that took.
@@ -36,16 +39,16 @@ export type Send = (done: (outcome: Pick<Outcome, 'result'> & Partial<Outcome>) 
 function untilDone(
   scheduler: Scheduler,
   send: Send,
-  onDone: (outcome: Outcome) => void,
+  onDone: OnDone,
   untilUs = Number.POSITIVE_INFINITY,
 ): void {
   const beganUs = scheduler.nowUs
   const attempt = () => {
     if (scheduler.nowUs >= untilUs) return
-    send(({ result, asked = false }) => {
+    send((answer) => {
       const atUs = scheduler.nowUs
-      if (result === null || result.type === 'failure') scheduler.after(RETRY_US, attempt)
-      else onDone({ result, asked, atUs, tookUs: atUs - beganUs })
+      if (answer === null || answer.result.type === 'failure') scheduler.after(RETRY_US, attempt)
+      else onDone({ result: answer.result, asked: answer.asked, atUs, tookUs: atUs - beganUs })
     })
   }
   attempt()
@@ -59,36 +62,34 @@ interface ReadOptions {
   readonly readers: Readers
   /** Rest between an answer and the next read. */
   readonly thinkUs?: number
-  /** Site of the client. */
-  readonly site?: string
   /** Chooses another server than usual. */
   readonly pick?: (config: ChainConfig) => ServerId | null
 }
 
 /** Keeps this many reads on their way, from now on and for ever. The meter counts dirty ones apart, too. */
-export function closedReads(cluster: PaperCluster, meter: Meter, options: ReadOptions): void {
-  const { outstanding, readers, thinkUs = 0, site } = options
-  const rng = cluster.rng.fork(`reads ${CHAIN} ${readers}`)
+export function closedReads(world: PaperWorld, meter: Meter, options: ReadOptions): void {
+  const { outstanding, readers, thinkUs = 0 } = options
+  const rng = world.rng.fork(`reads ${CHAIN} ${readers}`)
   const broken = new Set<string>()
   const pick = options.pick ?? ((config) => readTarget(config, readers, { rng, broken }))
   const send: Send = (done) => {
-    const config = cluster.map.get(CHAIN)
+    const config = world.manager.map.get(CHAIN)
     const server = config === undefined ? null : pick(config)
-    if (config === undefined || server === null) return done({ result: null })
-    cluster.read({ server, chain: CHAIN, site }, GET, (outcome) => {
-      if (outcome.result === null) broken.add(lifeOf(config, server))
-      done(outcome)
+    if (config === undefined || server === null) return done(null)
+    world.read({ server, chain: CHAIN }, GET, (answer) => {
+      if (answer === null) broken.add(lifeOf(config, server))
+      done(answer)
     })
   }
   const ask = () =>
-    untilDone(cluster.scheduler, send, (outcome) => {
+    untilDone(world.scheduler, send, (outcome) => {
       meter.add('read', outcome)
       meter.add(outcome.asked ? 'dirty' : 'clean', outcome)
       again()
     })
   const again = () => {
     if (thinkUs === 0) ask()
-    else cluster.scheduler.after(thinkUs * (0.5 + rng.fraction()), ask)
+    else world.scheduler.after(thinkUs * (0.5 + rng.fraction()), ask)
   }
   for (let i = 0; i < outstanding; i++) again()
 }
@@ -110,30 +111,25 @@ const lifeOf = (config: ChainConfig, server: ServerId): string =>
   `${server} ${memberOf(config, server)?.incarnation}`
 
 /** Sends one write to the head, until it succeeds. */
-export function writeOnce(
-  cluster: PaperCluster,
-  command: WriteCommand,
-  onDone: (outcome: Outcome) => void,
-  site?: string,
-): void {
+export function writeOnce(world: PaperWorld, command: WriteCommand, onDone: OnDone): void {
   const send: Send = (done) => {
-    const config = cluster.map.get(CHAIN)
+    const config = world.manager.map.get(CHAIN)
     const server = config === undefined ? undefined : headOf(config)?.server
-    if (server === undefined) done({ result: null })
-    else cluster.write({ server, chain: CHAIN, site }, command, done)
+    if (server === undefined) done(null)
+    else world.write({ server, chain: CHAIN }, command, done)
   }
-  untilDone(cluster.scheduler, send, onDone)
+  untilDone(world.scheduler, send, onDone)
 }
 
 /** Keeps this many writes of one object on their way. */
 export function closedWrites(
-  cluster: PaperCluster,
+  world: PaperWorld,
   meter: Meter,
   { outstanding, bytes }: { readonly outstanding: number; readonly bytes: number },
 ): void {
   const command = putOf(bytes)
   const again = () =>
-    writeOnce(cluster, command, (outcome) => {
+    writeOnce(world, command, (outcome) => {
       meter.add('write', outcome)
       again()
     })
@@ -144,22 +140,21 @@ interface OpenWrites {
   readonly perSecond: number
   readonly bytes: number
   readonly even?: boolean
-  readonly site?: string
 }
 
 /**
  * Sends writes of one object at this rate from now on, without waiting for answers: at random moments, or
  * evenly.
  */
-export function openWrites(cluster: PaperCluster, meter: Meter, options: OpenWrites): void {
-  const { perSecond, bytes, even = false, site } = options
+export function openWrites(world: PaperWorld, meter: Meter, options: OpenWrites): void {
+  const { perSecond, bytes, even = false } = options
   if (perSecond === 0) return
   const command = putOf(bytes)
-  const rng = cluster.rng.fork('writes')
+  const rng = world.rng.fork('writes')
   const next = () => {
     const waitUs = ((even ? 1 : -Math.log(1 - rng.fraction())) * 1e6) / perSecond
-    cluster.scheduler.after(waitUs, () => {
-      writeOnce(cluster, command, (outcome) => meter.add('write', outcome), site)
+    world.scheduler.after(waitUs, () => {
+      writeOnce(world, command, (outcome) => meter.add('write', outcome))
       next()
     })
   }
@@ -167,11 +162,11 @@ export function openWrites(cluster: PaperCluster, meter: Meter, options: OpenWri
 }
 
 /** Sends one test-and-set at a time. Each names the version that the one before has made (CRAQ §4.1). */
-export function testAndSets(cluster: PaperCluster, meter: Meter, bytes: number): void {
+export function testAndSets(world: PaperWorld, meter: Meter, bytes: number): void {
   const again = (command: WriteCommand) =>
-    writeOnce(cluster, command, (outcome) => {
+    writeOnce(world, command, (outcome) => {
       meter.add('write', outcome)
-      const version = outcome.result?.type === 'written' ? outcome.result.version : null
+      const version = outcome.result.type === 'written' ? outcome.result.version : null
       if (version !== null) again({ ...putOf(bytes), condition: { type: 'version', version } })
     })
   again(putOf(bytes))

@@ -1,5 +1,5 @@
 /**
- * Prices of events in the simulated cluster, in microseconds. Every figure names the costs that it was made
+ * Prices of events in the papers' figures, in microseconds. Every figure names the costs that it was made
  * with; the two sets are below. The receiver of a message pays CPU time, which covers the messages that it
  * sends in turn. The sender's network card pays for bytes, one message after the other.
  */
@@ -14,7 +14,7 @@ export interface Costs extends MeasuredCosts {
   readonly jitter: number
   /** Size of a message without its values. */
   readonly headerBytes: number
-  /** A server handles this many events before it sends what they caused. 1: it batches nothing. */
+  /** A replica handles at most this many events before it sends what they caused. 1: it batches nothing. */
   readonly eventsPerTurn: number
   /**
    * `shared`: one question of a replica stands for all reads that wait for it, as in our protocol. `each`:

@@ -1,5 +1,10 @@
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
-import type { Outcome } from './cluster/cluster.ts'
+
+/** The end of a request: when it came, and how long the client had waited. */
+export interface Outcome {
+  readonly atUs: number
+  readonly tookUs: number
+}
 
 interface Span {
   /** What clients see in this time from now on does not count. Default: 0. */
@@ -14,7 +19,7 @@ export class Meter {
   readonly fromUs: number
   readonly untilUs: number
   readonly #pieceUs: number
-  readonly #seen = new Map<string, Pick<Outcome, 'atUs' | 'tookUs'>[]>()
+  readonly #seen = new Map<string, Outcome[]>()
 
   constructor(nowUs: number, { warmUpUs = 0, measureUs, pieceUs = measureUs }: Span) {
     this.fromUs = nowUs + warmUpUs
@@ -67,16 +72,16 @@ export class Meter {
     return this.#pieces(kind).map((piece) => (piece.length === 0 ? null : quantile(piece, share) / 1000))
   }
 
-  #pieces(kind: string): readonly (readonly Pick<Outcome, 'tookUs'>[])[] {
+  #pieces(kind: string): readonly (readonly Outcome[])[] {
     const count = Math.ceil((this.untilUs - this.fromUs) / this.#pieceUs)
-    const pieces = Array.from({ length: count }, (): Pick<Outcome, 'tookUs'>[] => [])
+    const pieces = Array.from({ length: count }, (): Outcome[] => [])
     for (const one of this.#seen.get(kind) ?? [])
       pieces[Math.floor((one.atUs - this.fromUs) / this.#pieceUs)]?.push(one)
     return pieces
   }
 }
 
-function quantile(outcomes: readonly Pick<Outcome, 'tookUs'>[], share: number): number {
+function quantile(outcomes: readonly Outcome[], share: number): number {
   const sorted = Float64Array.from(outcomes, ({ tookUs }) => tookUs).sort()
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0
 }

@@ -2,7 +2,7 @@ import { headOf, tailOf } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import type { Rng } from '../../../sim/kernel/rng.ts'
 import { GET, putOf, type Service } from '../clients.ts'
-import { type PaperCluster, WEAK } from '../cluster/cluster.ts'
+import { type PaperWorld, WEAK } from '../paper-world.ts'
 
 const UPDATE = putOf(1)
 
@@ -11,24 +11,25 @@ const UPDATE = putOf(1)
  * replica, updates to the head.
  */
 export function chainService(
-  cluster: PaperCluster,
+  world: PaperWorld,
   rng: Rng,
   { chains, isWeak = false }: { readonly chains: readonly ChainId[]; readonly isWeak?: boolean },
 ): Service {
-  const configOf = () => cluster.map.get(chains.length === 1 ? (chains[0] as ChainId) : rng.pick(chains))
+  const configOf = () =>
+    world.manager.map.get(chains.length === 1 ? (chains[0] as ChainId) : rng.pick(chains))
   return {
     query(done) {
       const config = configOf()
       const to = config === undefined ? null : isWeak ? rng.pick(config.members) : tailOf(config)
       if (config === undefined || to === null) return
       const { server } = to
-      cluster.read({ server, chain: config.chain }, GET, done, isWeak ? WEAK : undefined)
+      world.read({ server, chain: config.chain }, GET, done, isWeak ? WEAK : undefined)
     },
     update(done) {
       const config = configOf()
       const head = config === undefined ? null : headOf(config)
       if (config !== undefined && head !== null)
-        cluster.write({ server: head.server, chain: config.chain }, UPDATE, done)
+        world.write({ server: head.server, chain: config.chain }, UPDATE, done)
     },
   }
 }

@@ -1,12 +1,13 @@
 import type { ReadResult } from '../../../protocol/commands.ts'
 import { asSeq } from '../../../protocol/ids.ts'
+import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { Scheduler } from '../../../sim/kernel/scheduler.ts'
+import { World } from '../../../sim/kernel/world.ts'
 import type { Send, Service } from '../clients.ts'
-import { Machine } from '../cluster/machine.ts'
 import type { Costs } from '../costs.ts'
 
-const ANSWER: ReadResult = { type: 'values', values: [], committed: true, at: asSeq(0) }
+const RESULT: ReadResult = { type: 'values', values: [], committed: true, at: asSeq(0) }
+const ANSWER = { result: RESULT, asked: false }
 
 /**
  * Primary/backup, as the Chain Replication paper compares it: the primary orders updates, sends each to all
@@ -14,12 +15,10 @@ const ANSWER: ReadResult = { type: 'values', values: [], committed: true, at: as
  * updates are acknowledged, because a failure could undo them. This is a model without data: only the order
  * of events and their prices count.
  */
-export class PrimaryBackup implements Service {
-  readonly scheduler = new Scheduler()
-  readonly rng: Rng
+export class PrimaryBackup extends World implements Service {
   readonly #costs: Costs
-  readonly #primary: Machine
-  readonly #backups: readonly Machine[]
+  readonly #primary: SimProcess
+  readonly #backups: readonly SimProcess[]
   readonly #isWeak: boolean
   /**
    * Number of updates that the primary has executed, and number of those that all backups have acknowledged.
@@ -37,38 +36,32 @@ export class PrimaryBackup implements Service {
     readonly replicas: number
     readonly isWeak: boolean
   }) {
-    this.rng = new Rng(options.seed)
+    super({ rng: new Rng(options.seed) })
     this.#costs = options.costs
     this.#isWeak = options.isWeak
-    const machine = () => new Machine(this.scheduler, options.costs)
-    this.#primary = machine()
-    this.#backups = Array.from({ length: options.replicas - 1 }, machine)
+    this.#primary = this.addProcess('primary')
+    this.#backups = Array.from({ length: options.replicas - 1 }, (_, i) => this.addProcess(`backup-${i + 1}`))
+    for (const process of this.processes.values()) process.start(() => {})
   }
 
   readonly query: Send = (done) => {
-    const answer = () => this.#message(() => done({ result: ANSWER }))
+    const answer = () => this.#message(() => done(ANSWER))
     const machine = this.#isWeak ? this.rng.pick([this.#primary, ...this.#backups]) : this.#primary
-    this.#message(() =>
-      machine.work(this.#costs.readUs, () =>
-        this.#isWeak ? answer() : this.#whenStable(this.#executed, answer),
-      ),
+    this.#ask(machine, this.#costs.readUs, () =>
+      this.#isWeak ? answer() : this.#whenStable(this.#executed, answer),
     )
   }
 
   readonly update: Send = (done) => {
-    const answer = () => this.#message(() => done({ result: ANSWER }))
-    this.#message(() =>
-      this.#primary.work(this.#costs.writeUs, () => {
-        const update = ++this.#executed
-        this.#missing[update] = this.#backups.length
-        this.#whenStable(update, answer)
-        for (const backup of this.#backups)
-          this.#message(() =>
-            backup.work(this.#costs.appendUs, () => this.#message(() => this.#onAcknowledged(update))),
-          )
-        this.#advance()
-      }),
-    )
+    const answer = () => this.#message(() => done(ANSWER))
+    this.#ask(this.#primary, this.#costs.writeUs, () => {
+      const update = ++this.#executed
+      this.#missing[update] = this.#backups.length
+      this.#whenStable(update, answer)
+      for (const backup of this.#backups)
+        this.#ask(backup, this.#costs.appendUs, () => this.#message(() => this.#onAcknowledged(update)))
+      this.#advance()
+    })
   }
 
   #onAcknowledged(update: number): void {
@@ -86,6 +79,14 @@ export class PrimaryBackup implements Service {
   #whenStable(update: number, answer: () => void): void {
     if (update <= this.#acknowledged) answer()
     else this.#waiting.push({ update, answer })
+  }
+
+  /** Sends a message whose receiver is busy with it for this long before it acts. */
+  #ask(receiver: SimProcess, costUs: number, act: () => void): void {
+    this.#message(() => {
+      receiver.occupy(costUs)
+      receiver.run(act)
+    })
   }
 
   #message(arrive: () => void): void {

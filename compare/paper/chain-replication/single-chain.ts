@@ -5,10 +5,10 @@
 
 import type { Figure } from '../../results.ts'
 import { CHAIN, closedMix } from '../clients.ts'
-import { PaperCluster } from '../cluster/cluster.ts'
 import { chainReplicationCosts as costs } from '../costs.ts'
 import { type FigureOptions, line, type Points, points, rounded, simulated } from '../figure.ts'
 import { Meter } from '../meter.ts'
+import { PaperWorld } from '../paper-world.ts'
 import { chainService } from './chain-service.ts'
 import { PrimaryBackup } from './primary-backup.ts'
 
@@ -19,11 +19,11 @@ type Kind = (typeof KINDS)[number]
 
 /** One chain that serves. */
 function chain(replicas: number, isWeak: boolean) {
-  const cluster = new PaperCluster({ seed: replicas, costs, servers: replicas, tickUs: 1e6 })
-  cluster.form(CHAIN, cluster.servers)
-  cluster.run(1e6)
-  const service = chainService(cluster, cluster.rng.fork('targets'), { chains: [CHAIN], isWeak })
-  return { world: cluster, service }
+  const world = new PaperWorld({ seed: replicas, costs, servers: replicas, tickUs: 1e6 })
+  world.manager.form(CHAIN, world.servers)
+  world.scheduler.runFor(1e6)
+  const service = chainService(world, world.rng.fork('targets'), { chains: [CHAIN], isWeak })
+  return { world, service }
 }
 
 function primaryBackup(replicas: number, isWeak: boolean) {

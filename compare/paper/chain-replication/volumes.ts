@@ -2,12 +2,11 @@
 
 import { asChainId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { Figure } from '../../results.ts'
-import { ChainManager } from '../chain-manager.ts'
 import { closedMix, type Service } from '../clients.ts'
-import { PaperCluster } from '../cluster/cluster.ts'
 import { chainReplicationCosts as costs } from '../costs.ts'
 import { type FigureOptions, line, type Points, points, rounded, simulated } from '../figure.ts'
 import { Meter } from '../meter.ts'
+import { PaperWorld } from '../paper-world.ts'
 import { chainService } from './chain-service.ts'
 
 const S = 1e6
@@ -15,36 +14,36 @@ const CLIENTS = 25
 const REPLICAS = 3
 
 interface Volumes {
-  readonly cluster: PaperCluster
+  readonly world: PaperWorld
   readonly chains: readonly ChainId[]
   readonly service: Service
 }
 
 /** Forms chains of three random servers, each with one volume. Requests go to random volumes. */
 function formVolumes(servers: number, count: number, clientTimeoutUs = 100_000): Volumes {
-  const cluster = new PaperCluster({ seed: servers, costs, servers, tickUs: null, clientTimeoutUs })
-  const places = cluster.rng.fork('places')
+  const world = new PaperWorld({ seed: servers, costs, servers, tickUs: null, clientTimeoutUs })
+  const places = world.rng.fork('places')
   const chains = Array.from({ length: count }, (_, i) => asChainId(`v${i}`))
   for (const chain of chains) {
     const chosen = new Set<number>()
     while (chosen.size < Math.min(REPLICAS, servers)) chosen.add(places.below(servers))
-    cluster.form(
+    world.manager.form(
       chain,
-      [...chosen].flatMap((i) => cluster.servers[i] ?? []),
+      [...chosen].flatMap((i) => world.servers[i] ?? []),
     )
   }
-  cluster.run(2 * S)
-  return { cluster, chains, service: chainService(cluster, cluster.rng.fork('requests'), { chains }) }
+  world.scheduler.runFor(2 * S)
+  return { world, chains, service: chainService(world, world.rng.fork('requests'), { chains }) }
 }
 
-function measureMix({ cluster, service }: Volumes, updateShare: number, seconds: number): number {
-  const { scheduler, rng } = cluster
+function measureMix({ world, service }: Volumes, updateShare: number, seconds: number): number {
+  const { scheduler, rng } = world
   const meter = Meter.measure(scheduler, { warmUpUs: S, measureUs: seconds * S }, (made) =>
     closedMix({ scheduler, rng: rng.fork(`mix ${updateShare}`) }, service, made, {
       ...{ clients: CLIENTS, updateShare },
     }),
   )
-  cluster.run(2 * S) // requests on their way end before the next mix begins
+  world.scheduler.runFor(2 * S) // requests on their way end before the next mix begins
   return meter.perSecond('request')
 }
 
@@ -87,19 +86,18 @@ const volumeCount = (options: FigureOptions) => (options.quick ? 480 : 4800)
  * The manager drops the dead server from all its chains. Each chain is given another server, which copies the
  * volume first.
  */
-function failServer({ cluster, chains }: Volumes, victim: ServerId, zeroUs: number): void {
-  const manager = new ChainManager(cluster)
-  const { scheduler } = cluster
-  scheduler.at(zeroUs + FAILS_S * S, () => cluster.kill(victim))
+function failServer({ world, chains }: Volumes, victim: ServerId, zeroUs: number): void {
+  const { scheduler, manager } = world
+  scheduler.at(zeroUs + FAILS_S * S, () => world.kill(victim))
   scheduler.at(zeroUs + DETECTED_S * S, () => {
-    const rng = cluster.rng.fork('new places')
+    const rng = world.rng.fork('new places')
     const freeUs = new Map<ServerId, number>()
     for (const chain of chains) {
-      const members = cluster.configs.get(chain)?.members ?? []
+      const members = manager.configs.get(chain)?.members ?? []
       if (!members.some(({ server }) => server === victim)) continue
       manager.evict(chain, victim)
-      const others = cluster.servers.filter(
-        ({ id, alive }) => alive && !members.some(({ server }) => server === id),
+      const others = world.servers.filter(
+        ({ id, process }) => process.alive && !members.some(({ server }) => server === id),
       )
       const { id } = rng.pick(others)
       const doneUs = (freeUs.get(id) ?? zeroUs + REPAIR_S * S) + COPY_S * S
@@ -116,7 +114,7 @@ function throughFailure(
   load: { readonly clients: number; readonly updateShare: number },
 ): Points {
   const volumes = formVolumes(SERVERS, volumeCount(options), END_S * S)
-  const { scheduler, rng, servers } = volumes.cluster
+  const { scheduler, rng, servers } = volumes.world
   const [victim] = servers
   if (victim === undefined) throw new RangeError('there are no servers')
   const meter = Meter.measure(scheduler, { measureUs: END_S * S, pieceUs: STEP_S * S }, (made) => {

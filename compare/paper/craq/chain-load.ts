@@ -3,9 +3,9 @@
  * a rate.
  */
 import { CHAIN, closedReads, openWrites, putOf, type Readers, writeOnce } from '../clients.ts'
-import { PaperCluster } from '../cluster/cluster.ts'
 import { type Costs, pace } from '../costs.ts'
 import { Meter } from '../meter.ts'
+import { PaperWorld } from '../paper-world.ts'
 
 interface ChainLoad {
   readonly costs: Costs
@@ -37,27 +37,27 @@ export function formedChain(options: {
   readonly bytes: number
   readonly seed?: number
   readonly clientTimeoutUs?: number
-}): PaperCluster {
+}): PaperWorld {
   const { length, bytes, ...others } = options
-  const cluster = new PaperCluster({ seed: 1, servers: length, ...others })
-  cluster.form(CHAIN, cluster.servers)
+  const world = new PaperWorld({ seed: 1, servers: length, ...others })
+  world.manager.form(CHAIN, world.servers)
   let written = false
-  writeOnce(cluster, putOf(bytes), () => {
+  writeOnce(world, putOf(bytes), () => {
     written = true
   })
-  for (let turn = 0; turn < 1000 && !written; turn++) cluster.run(20 * options.costs.latencyUs)
+  for (let turn = 0; turn < 1000 && !written; turn++) world.scheduler.runFor(20 * options.costs.latencyUs)
   if (!written) throw new Error(`a chain of ${length} takes no write`)
-  return cluster
+  return world
 }
 
 /** Measures a chain. The meter has the kinds `read` (all), `clean`, `dirty` and `write`. */
 export function measureChain(load: ChainLoad): Meter {
   const { costs, length, bytes, readers, seed = 1 } = load
-  const cluster = formedChain({ costs, length, bytes, seed })
+  const world = formedChain({ costs, length, bytes, seed })
   const measureUs = (load.measureMs * 1000) / pace(costs)
   const warmUpUs = Math.max(20_000, Math.min(100_000, measureUs / 2))
-  return Meter.measure(cluster.scheduler, { warmUpUs, measureUs }, (meter) => {
-    closedReads(cluster, meter, { readers, outstanding: load.reads })
-    openWrites(cluster, meter, { perSecond: load.writesPerSecond, bytes })
+  return Meter.measure(world.scheduler, { warmUpUs, measureUs }, (meter) => {
+    closedReads(world, meter, { readers, outstanding: load.reads })
+    openWrites(world, meter, { perSecond: load.writesPerSecond, bytes })
   })
 }

@@ -3,12 +3,11 @@
  * comes back.
  */
 import type { Figure } from '../../results.ts'
-import { ChainManager } from '../chain-manager.ts'
 import { CHAIN, closedReads, openWrites } from '../clients.ts'
-import type { PaperCluster } from '../cluster/cluster.ts'
 import { pace, slowed } from '../costs.ts'
 import { type FigureOptions, type Points, rounded, simulated } from '../figure.ts'
 import { Meter } from '../meter.ts'
+import type { PaperWorld } from '../paper-world.ts'
 import { formedChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const S = 1e6
@@ -20,15 +19,14 @@ const RESTARTED_S = 5
 const END_S = 30
 
 /** Kills the second server of the chain when the clock of the figure, which begins now, shows 15 s. */
-function failAndReturn(cluster: PaperCluster): void {
-  const manager = new ChainManager(cluster)
-  const [, server] = cluster.servers
+function failAndReturn(world: PaperWorld): void {
+  const [, server] = world.servers
   if (server === undefined) throw new RangeError('there is no second server')
-  const { scheduler } = cluster
-  scheduler.after(KILLED_S * S, () => cluster.kill(server.id))
+  const { scheduler, manager } = world
+  scheduler.after(KILLED_S * S, () => world.kill(server.id))
   scheduler.after((KILLED_S + SESSION_S) * S, () => manager.evict(CHAIN, server.id))
   scheduler.after((KILLED_S + RESTARTED_S) * S, () => {
-    server.restart()
+    server.start()
     manager.join(CHAIN, server.id)
   })
 }
@@ -66,10 +64,10 @@ export function craq10(options: FigureOptions): Figure {
 
 function readsOverTime(options: FigureOptions, length: number): Points {
   const costs = slowed(options.costs, slower(options))
-  const cluster = formedChain({ costs, length, bytes: 500, clientTimeoutUs: 20_000 })
-  const meter = Meter.measure(cluster.scheduler, { measureUs: END_S * S, pieceUs: S }, (made) => {
-    failAndReturn(cluster)
-    closedReads(cluster, made, { readers: 'any', outstanding: READS_PER_REPLICA * length })
+  const world = formedChain({ costs, length, bytes: 500, clientTimeoutUs: 20_000 })
+  const meter = Meter.measure(world.scheduler, { measureUs: END_S * S, pieceUs: S }, (made) => {
+    failAndReturn(world)
+    closedReads(world, made, { readers: 'any', outstanding: READS_PER_REPLICA * length })
   })
   const counts = meter.timeline('read')
   const before = counts.slice(2, KILLED_S)
@@ -85,12 +83,12 @@ const CLIENT_TIMEOUT_MS = 500
  */
 function latencyOverTime({ costs, quick }: FigureOptions, kind: 'read' | 'write', readers: number) {
   const clientTimeoutUs = CLIENT_TIMEOUT_MS * 1000
-  const cluster = formedChain({ costs, length: 3, bytes: 500, clientTimeoutUs })
+  const world = formedChain({ costs, length: 3, bytes: 500, clientTimeoutUs })
   const span = { measureUs: (quick ? 24 : END_S) * S, pieceUs: S / 2 }
-  const meter = Meter.measure(cluster.scheduler, span, (made) => {
-    failAndReturn(cluster)
-    closedReads(cluster, made, { readers: 'any', outstanding: readers, thinkUs: 10_000 })
-    openWrites(cluster, made, { perSecond: 20, bytes: 500 })
+  const meter = Meter.measure(world.scheduler, span, (made) => {
+    failAndReturn(world)
+    closedReads(world, made, { readers: 'any', outstanding: readers, thinkUs: 10_000 })
+    openWrites(world, made, { perSecond: 20, bytes: 500 })
   })
   const series = (share: number): Points =>
     meter

@@ -54,13 +54,13 @@ export function craq9(options: FigureOptions): Figure {
 }
 
 function latencies({ costs, quick }: FigureOptions, { kind, length, isBusy, writesPerSecond }: Case) {
-  const cluster = formedChain({ costs, length, bytes: 500 })
+  const world = formedChain({ costs, length, bytes: 500 })
   const seconds = isBusy ? (quick ? 0.3 : 1) / Math.sqrt(pace(costs)) : quick ? 3 : 10
   const span = { warmUpUs: 50_000, measureUs: seconds * 1e6 - 50_000 }
-  const meter = Meter.measure(cluster.scheduler, span, (made) => {
+  const meter = Meter.measure(world.scheduler, span, (made) => {
     const outstanding = isBusy ? READS_PER_REPLICA * length : 1
-    closedReads(cluster, made, { readers: 'any', outstanding })
-    openWrites(cluster, made, { perSecond: writesPerSecond, bytes: 500 })
+    closedReads(world, made, { readers: 'any', outstanding })
+    openWrites(world, made, { perSecond: writesPerSecond, bytes: 500 })
   })
   return line(QUANTILES, (percent) => rounded(meter.quantileMs(kind, percent / 100), 2))
 }

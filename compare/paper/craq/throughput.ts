@@ -1,10 +1,10 @@
 /** CRAQ's figures 4 to 8: the rate of reads, and the effect of writes on it. */
 import type { Figure } from '../../results.ts'
 import { closedWrites, type Readers, testAndSets } from '../clients.ts'
-import type { PaperCluster } from '../cluster/cluster.ts'
 import { type Costs, pace } from '../costs.ts'
 import { type FigureOptions, line, type Points, pacedRates, rounded, simulated } from '../figure.ts'
 import { Meter } from '../meter.ts'
+import type { PaperWorld } from '../paper-world.ts'
 import { formedChain, measureChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const SMALL = 500
@@ -58,21 +58,21 @@ const PAPER_TEST_AND_SETS: Points = [
   [7, 308],
 ]
 
-const writeRates = ({ costs, quick }: FigureOptions, begin: (cluster: PaperCluster, meter: Meter) => void) =>
+const writeRates = ({ costs, quick }: FigureOptions, begin: (world: PaperWorld, meter: Meter) => void) =>
   line(LENGTHS, (length) => {
-    const cluster = formedChain({ costs, length, bytes: SMALL })
+    const world = formedChain({ costs, length, bytes: SMALL })
     const measureUs = (quick ? 200_000 : 1_000_000) / Math.sqrt(pace(costs))
     const span = { warmUpUs: measureUs / 5, measureUs }
-    const meter = Meter.measure(cluster.scheduler, span, (made) => begin(cluster, made))
+    const meter = Meter.measure(world.scheduler, span, (made) => begin(world, made))
     return rounded(meter.perSecond('write'))
   })
 
 export function craq5(options: FigureOptions): Figure {
   const outstanding = Math.round(60 * pace(options.costs))
-  const writes = writeRates(options, (cluster, meter) =>
-    closedWrites(cluster, meter, { outstanding, bytes: SMALL }),
+  const writes = writeRates(options, (world, meter) =>
+    closedWrites(world, meter, { outstanding, bytes: SMALL }),
   )
-  const sets = writeRates(options, (cluster, meter) => testAndSets(cluster, meter, SMALL))
+  const sets = writeRates(options, (world, meter) => testAndSets(world, meter, SMALL))
   return simulated(['craq', 5], {
     id: 'craq-5',
     title: 'Reads, writes and test-and-set of one object, each alone',

@@ -3,38 +3,39 @@
 import { servingMembers, tailOf } from '../../../protocol/chain-config.ts'
 import type { Figure } from '../../results.ts'
 import { CHAIN, closedReads, openWrites, type Readers } from '../clients.ts'
-import { PaperCluster } from '../cluster/cluster.ts'
 import { type FigureOptions, line, points, rounded, simulated } from '../figure.ts'
 import { Meter } from '../meter.ts'
+import { PaperWorld } from '../paper-world.ts'
 
 /** Round-trip time between the sites. */
 const BETWEEN_MS = 80
 const READERS = 10
-const NEAR = 'near'
-const FAR = 'far'
+/** The tail is alone at the far site. */
+const FAR = 'n3'
 
 function measure(
   { costs, quick }: FigureOptions,
   readers: Readers,
   load: { readonly count: number; readonly writesPerSecond: number },
 ): Meter {
-  const sites = [NEAR, NEAR, FAR]
-  const cluster = new PaperCluster({
-    ...{ seed: 1, costs, servers: 3, sites },
-    crossSiteUs: (BETWEEN_MS * 1000) / 2,
-  })
-  cluster.form(CHAIN, cluster.servers)
-  cluster.run(1e6)
-  const rng = cluster.rng.fork('near readers')
-  return Meter.measure(cluster.scheduler, { warmUpUs: 1e6, measureUs: (quick ? 4 : 15) * 1e6 }, (meter) => {
-    closedReads(cluster, meter, {
-      ...{ readers, outstanding: load.count, site: NEAR, thinkUs: 10_000 },
+  const world = new PaperWorld({ seed: 1, costs, servers: 3 })
+  const times = (BETWEEN_MS * 1000) / 2 / costs.latencyUs
+  for (const near of world.processes.keys()) {
+    world.network.slow(near, FAR, times)
+    world.network.slow(FAR, near, times)
+  }
+  world.manager.form(CHAIN, world.servers)
+  world.scheduler.runFor(1e6)
+  const rng = world.rng.fork('near readers')
+  return Meter.measure(world.scheduler, { warmUpUs: 1e6, measureUs: (quick ? 4 : 15) * 1e6 }, (meter) => {
+    closedReads(world, meter, {
+      ...{ readers, outstanding: load.count, thinkUs: 10_000 },
       pick: (config) =>
         readers === 'tail'
           ? (tailOf(config)?.server ?? null)
           : rng.pick(servingMembers(config).slice(0, 2)).server,
     })
-    openWrites(cluster, meter, { perSecond: load.writesPerSecond, bytes: 500, site: NEAR, even: true })
+    openWrites(world, meter, { perSecond: load.writesPerSecond, bytes: 500, even: true })
   })
 }
 

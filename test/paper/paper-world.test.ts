@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { ChainManager } from '../../compare/paper/chain-manager.ts'
 import { CHAIN, closedReads, openWrites } from '../../compare/paper/clients.ts'
 import {
   type Costs,
@@ -27,7 +26,7 @@ const underWrites = (questions: Costs['questions']) =>
     writesPerSecond: 1000,
   })
 
-describe('the simulated cluster', () => {
+describe('the world of the figures', () => {
   test('the same seed gives the same numbers, another seed others', () => {
     const run = (seed: number) => {
       const meter = measureChain({
@@ -87,30 +86,30 @@ describe('the simulated cluster', () => {
   })
 
   test('a killed server is dropped, and joins again with what was written meanwhile', () => {
-    const cluster = formedChain({ costs: slowed(emulabCosts, 5), length: 3, bytes: 500 })
+    const world = formedChain({ costs: slowed(emulabCosts, 5), length: 3, bytes: 500 })
     const meter = new Meter(0, { measureUs: 1e9 })
-    const manager = new ChainManager(cluster)
-    const middle = cluster.servers[1]
+    const { manager } = world
+    const middle = world.servers[1]
     if (middle === undefined) throw new Error('there is no middle')
-    closedReads(cluster, meter, { readers: 'any', outstanding: 5 })
-    openWrites(cluster, meter, { perSecond: 100, bytes: 500 })
-    cluster.run(500_000)
-    cluster.kill(middle.id)
-    cluster.run(500_000)
+    closedReads(world, meter, { readers: 'any', outstanding: 5 })
+    openWrites(world, meter, { perSecond: 100, bytes: 500 })
+    world.scheduler.runFor(500_000)
+    world.kill(middle.id)
+    world.scheduler.runFor(500_000)
     const stuck = meter.count('write')
     manager.evict(CHAIN, middle.id)
-    cluster.run(500_000)
+    world.scheduler.runFor(500_000)
     expect(meter.count('write')).toBeGreaterThan(stuck + 20)
-    middle.restart()
+    middle.start()
     manager.join(CHAIN, middle.id)
-    cluster.run(3e6)
-    const members = cluster.configs.get(CHAIN)?.members ?? []
+    world.scheduler.runFor(3e6)
+    const members = manager.configs.get(CHAIN)?.members ?? []
     expect(members.map(({ server, serving }) => [server, serving])).toEqual([
       ['n1', true],
       ['n3', true],
       ['n2', true],
     ])
-    const [head, , tail] = members.map(({ server }) => cluster.server(server).hosted(CHAIN).replica)
+    const [head, , tail] = members.map(({ server }) => world.server(server).hosted(CHAIN).replica)
     expect(tail?.log.last).toBeGreaterThan((head?.log.last ?? 0) - 10)
     expect(tail?.store.keyCount).toBe(1)
   })

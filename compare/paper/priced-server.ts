@@ -1,0 +1,165 @@
+/** A server of the papers' figures: bare replicas of one or many chains in one simulated process. */
+import type { ReplicaEvent } from '../../chain/events.ts'
+import { MemoryStore } from '../../chain/memory-store.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { asServerId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
+import type { Network } from '../../sim/kernel/network.ts'
+import type { SimProcess } from '../../sim/kernel/process.ts'
+import { SimTransport } from '../../sim/kernel/transport.ts'
+import { BareReplica } from '../../sim/server/bare-replica.ts'
+import type { Costs } from './costs.ts'
+import { type Answer, DOOR, type Packet } from './packets.ts'
+
+/** The parts of its world that a server uses. */
+interface Surroundings {
+  readonly network: Network
+  readonly costs: Costs
+  /** Null: the server does not tick by itself. */
+  readonly tickUs: number | null
+  readonly manager: { hear(chain: ChainId, report: ReplicaReport): void }
+}
+
+/** The replicas of a server share its processor and its network card, which `pricesOf` keeps busy. */
+export class PricedServer {
+  readonly id: ServerId
+  readonly process: SimProcess
+  readonly world: Surroundings
+  transport: SimTransport | null = null
+  readonly #hosted = new Map<ChainId, PricedReplica>()
+
+  constructor(process: SimProcess, world: Surroundings) {
+    this.id = asServerId(process.name)
+    this.process = process
+    this.world = world
+    this.start()
+  }
+
+  /** Begins a life with an empty disk. Its number is the incarnation. */
+  start(): void {
+    const { process } = this
+    const { network, tickUs } = this.world
+    const onBody = (from: string, body: unknown) =>
+      this.hosted((body as Packet).chain).take(body as Packet, from)
+    process.start(() => {
+      this.#hosted.clear()
+      const events = { onBody, onDown: () => {} } // the papers' servers die silently
+      this.transport = new SimTransport({ network, process, door: DOOR, listens: true, events })
+      if (tickUs === null) return
+      process.timers.every(tickUs / 1000, () => {
+        for (const chain of this.#hosted.keys()) this.tell(chain, { type: 'tick' })
+      })
+    })
+  }
+
+  /** Gives a replica an event that is no message. It waits for earlier work, and has no price. */
+  tell(chain: ChainId, event: ReplicaEvent): void {
+    this.process.run(() => this.hosted(chain).take({ chain, event, weight: 1 }, this.id))
+  }
+
+  /** The replica of a chain. It is made where there is none. */
+  hosted(chain: ChainId): PricedReplica {
+    const hosted = this.#hosted.get(chain) ?? new PricedReplica(chain, this)
+    if (hosted.up) return hosted
+    this.#hosted.set(chain, hosted)
+    hosted.start(this.process.life)
+    return hosted
+  }
+}
+
+/** A replica whose turns, syncs and messages happen in the virtual time of its server. */
+class PricedReplica extends BareReplica<MemoryStore> {
+  readonly #chain: ChainId
+  readonly #server: PricedServer
+  /** The client that waits for each request. */
+  readonly #clients = new Map<RequestId, string>()
+  /** The packet that is being handled. */
+  #packet: Packet | null = null
+  /** Messages that leave when the turn ends. */
+  readonly #outgoing: { readonly to: string; readonly body: Packet | Answer }[] = []
+  #eventsInTurn = 0
+  #isGathering = false
+  #isSyncing = false
+
+  constructor(chain: ChainId, server: PricedServer) {
+    super({ chain, self: server.id, store: new MemoryStore() })
+    this.#chain = chain
+    this.#server = server
+  }
+
+  protected get clock() {
+    const nowMs = this.#server.process.nowMs()
+    return { nowMs, wallMs: nowMs }
+  }
+
+  take(packet: Packet, from: string): void {
+    if ('request' in packet.event) this.#clients.set(packet.event.request, from)
+    this.tellTime()
+    this.#packet = packet
+    this.handle(packet.event)
+    this.#packet = null
+    if (++this.#eventsInTurn >= this.#server.world.costs.eventsPerTurn) this.endTurn()
+    else if (!this.#isGathering) this.#nextTurn()
+  }
+
+  /** Ends the turn, if it had events. The next one has the events that wait now, and no later ones. */
+  #nextTurn(): void {
+    this.#isGathering = this.#eventsInTurn > 0
+    if (!this.#isGathering) return
+    this.endTurn()
+    this.#server.process.run(() => this.#nextTurn())
+  }
+
+  override endTurn(): void {
+    this.#eventsInTurn = 0
+    if (!this.#isSyncing) this.#sync()
+    super.endTurn()
+    for (const { to, body } of this.#outgoing.splice(0))
+      this.#server.transport?.send(to, body, 'result' in body)
+  }
+
+  /** Only one sync runs at a time. Records that are logged meanwhile share the next one. */
+  #sync(): void {
+    const { process, world } = this.#server
+    const upTo = this.log.lastPosition
+    const durable = this.log.durableEvent(upTo)
+    if (durable === null) return
+    const onSynced = () => {
+      this.#isSyncing = false
+      this.log.onSynced(upTo)
+      this.log.dropBefore(upTo + 1) // no life reads the log of an earlier one
+      if (world.costs.syncUs === 0) this.handle(durable)
+      else this.#server.tell(this.#chain, durable)
+    }
+    this.#isSyncing = true
+    if (world.costs.syncUs === 0) onSynced()
+    else process.timers.after(world.costs.syncUs / 1000, onSynced)
+  }
+
+  send(to: ServerId, message: ChainMessage): void {
+    const event = { type: 'message', from: this.id, message } as const
+    this.#outgoing.push({ to, body: { chain: this.#chain, event, weight: this.#weightOf(message) } })
+  }
+
+  #weightOf({ type }: ChainMessage): number {
+    if (this.#server.world.costs.questions === 'shared') return 1
+    if (type === 'version-query') return Math.max(1, this.replica?.question?.reads.length ?? 1)
+    return type === 'version-reply' ? (this.#packet?.weight ?? 1) : 1
+  }
+
+  reply(request: RequestId, result: Answer['result']): void {
+    const asked = this.#packet?.event.type !== 'read'
+    this.#outgoing.push({ to: this.#clients.get(request) ?? '', body: { request, result, asked } })
+    this.#clients.delete(request)
+  }
+
+  report(report: ReplicaReport): void {
+    this.#server.world.manager.hear(this.#chain, report)
+  }
+
+  override flushStore(): void {
+    this.#server.process.timers.after(0, () => this.#server.tell(this.#chain, { type: 'store-flushed' }))
+  }
+
+  note(): void {}
+}
