@@ -8,21 +8,18 @@ import { type Answer, CHAIN, NAMES, type Node, QuorumWorld } from './quorum-worl
 
 const text = (value: Uint8Array) => new TextDecoder().decode(value)
 
-function put(world: QuorumWorld, node: Node, key: string, value: string): Answer | undefined {
-  const request = world.request()
+function put(world: QuorumWorld, node: Node, key: string, value: string): Promise<Answer | undefined> {
   const bytes = new TextEncoder().encode(value)
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   const command = { type: 'put', key: asKey(key), value: bytes, expiry, condition: null } as const
-  world.ask(node, { type: 'write', request, owner: OPERATORS, identity: null, command })
-  return node.answers.get(request)
+  return world.ask(node, (request) => ({ type: 'write', request, owner: OPERATORS, identity: null, command }))
 }
 
-function get(world: QuorumWorld, node: Node, key: string, weak = false): string | null | Answer | undefined {
-  const request = world.request()
+async function get(world: QuorumWorld, node: Node, key: string, weak = false) {
   const consistency = { type: weak ? 'eventual' : 'strong' } as const
   const command = { type: 'get', keys: [asKey(key)] } as const
-  world.ask(node, { type: 'read', request, command, options: { consistency, atLeast: NO_SEQ } })
-  const answer = node.answers.get(request)
+  const options = { consistency, atLeast: NO_SEQ }
+  const answer = await world.ask(node, (request) => ({ type: 'read', request, command, options }))
   if (answer?.type !== 'values') return answer
   const [value] = answer.values
   return value == null ? null : text(value.value)
@@ -31,155 +28,150 @@ function get(world: QuorumWorld, node: Node, key: string, weak = false): string 
 const othersOf = (world: QuorumWorld, node: Node) => [...world.nodes.values()].filter((one) => one !== node)
 
 describe('a member of a quorum', () => {
-  test('the leader writes, every member reads, and says who leads', () => {
+  test('the leader writes, every member reads, and says who leads', async () => {
     const world = new QuorumWorld()
-    const leader = world.elected()
-    expect(put(world, leader, 'k', 'one')).toMatchObject({ type: 'written' })
+    const leader = await world.elected()
+    expect(await put(world, leader, 'k', 'one')).toMatchObject({ type: 'written' })
     for (const node of world.nodes.values()) {
-      expect(get(world, node, 'k')).toBe('one')
+      expect(await get(world, node, 'k')).toBe('one')
       expect(node.host.config).toEqual(leader.host.config)
       expect(node.host.status.serving).toBe(true)
     }
-    expect(leader.host.config?.members[0]?.server).toBe(world.nameOf(leader))
+    expect(leader.host.config?.members[0]?.server).toBe(leader.name)
     expect(leader.host.config?.epoch).toBe(1 + (leader.host.raft?.term ?? 0))
     const [follower] = othersOf(world, leader)
     if (follower === undefined) throw new Error('alone')
-    expect(put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
+    expect(await put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
   })
 
-  test('under a lease the leader answers without a word; when it ends, it answers nobody', () => {
+  test('under a lease the leader answers without a word; when it ends, it answers nobody', async () => {
     const world = new QuorumWorld({ lease: true })
-    const leader = world.elected()
-    put(world, leader, 'k', 'one')
-    world.cut.add(world.nameOf(leader))
-    expect(get(world, leader, 'k')).toBe('one')
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    world.cutOnly(leader)
+    expect(await get(world, leader, 'k')).toBe('one')
     expect(leader.host.status.counters.localReads).toBe(1)
-    world.pass(1_400)
-    expect(get(world, leader, 'k')).toBeUndefined()
-    expect(get(world, leader, 'k', true)).toBe('one')
+    await world.pass(1_400)
+    expect(await get(world, leader, 'k')).toBeUndefined()
+    expect(await get(world, leader, 'k', true)).toBe('one')
   })
 
   test.each([
     ['DEL', ['DEL', 'h']],
     ['SET', ['SET', 'h', 'plain']],
     ['the end of its time to live', ['PEXPIRE', 'h', '50']],
-  ])('%s ends a hash at once, and every member deletes its fields later', (_, ending) => {
+  ])('%s ends a hash at once, and every member deletes its fields later', async (_, ending) => {
     const world = new QuorumWorld()
-    const leader = world.elected()
-    const call = (...parts: string[]) => {
-      const request = world.request()
+    const leader = await world.elected()
+    const call = async (...parts: string[]) => {
       const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
       const command = encodeProgram([toArguments(parts)], options)
-      world.ask(leader, { type: 'write', request, owner: OPERATORS, identity: null, command })
-      expect(leader.answers.get(request)).toMatchObject({ type: 'read-back' })
+      const write = { type: 'write', owner: OPERATORS, identity: null, command } as const
+      expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
+        type: 'read-back',
+      })
     }
     const partsOf = ({ host }: Node) =>
       host.store.scan({ prefix: RESERVED, after: null, limit: 100_000 }).length
     const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
-    call('HSET', 'h', ...fields)
-    call(...ending)
+    await call('HSET', 'h', ...fields)
+    await call(...ending)
     if (ending[0] !== 'PEXPIRE') expect(partsOf(leader)).toBe(10_001)
-    world.pass(2_000)
-    call('DEL', 'h')
-    call('HSET', 'h', 'f7', 'new')
+    await world.pass(2_000)
+    await call('DEL', 'h')
+    await call('HSET', 'h', 'f7', 'new')
     expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
   })
 
-  test('without a lease it asks first', () => {
+  test('without a lease it asks first', async () => {
     const world = new QuorumWorld()
-    const leader = world.elected()
-    put(world, leader, 'k', 'one')
-    world.cut.add(world.nameOf(leader))
-    expect(get(world, leader, 'k')).toBeUndefined()
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    world.cutOnly(leader)
+    expect(await get(world, leader, 'k')).toBeUndefined()
   })
 
-  test('a leader that resigns does not know what becomes of its writes', () => {
+  test('a leader that resigns does not know what becomes of its writes', async () => {
     const world = new QuorumWorld()
-    const leader = world.elected()
-    world.cut.add(world.nameOf(leader))
+    const leader = await world.elected()
+    world.cutOnly(leader)
     const before = leader.answers.size
-    expect(put(world, leader, 'k', 'one')).toBeUndefined()
-    world.pass(4_000)
+    expect(await put(world, leader, 'k', 'one')).toBeUndefined()
+    await world.pass(4_000)
     expect([...leader.answers.values()].slice(before)).toMatchObject([{ code: 'CONNECTION_LOST' }])
   })
 
-  test('a restart goes on with what its log holds', () => {
+  test('a restart goes on with what its log holds', async () => {
     const world = new QuorumWorld()
-    const leader = world.elected()
-    put(world, leader, 'k', 'one')
-    for (const name of NAMES) world.start(name)
-    const next = world.elected()
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    for (const name of NAMES) world.restart(name)
+    const next = await world.elected()
     expect(next.host.raft?.term).toBeGreaterThan(leader.host.raft?.term ?? 0)
-    expect(get(world, next, 'k')).toBe('one')
+    expect(await get(world, next, 'k')).toBe('one')
   })
 
-  test('with leases, a member that has just started gives no vote', () => {
+  test('with leases, a member that has just started gives no vote', async () => {
     const world = new QuorumWorld({ lease: true })
-    const leader = world.elected()
+    const leader = await world.elected()
     const [patient, restarted] = othersOf(world, leader)
     if (patient === undefined || restarted === undefined) throw new Error('alone')
     // One member hears nothing until its election timeout ends. Then the other one restarts, and the leader
     // is gone.
-    world.cut.add(world.nameOf(patient))
-    world.pass(2_600)
-    world.cut.clear()
-    world.cut.add(world.nameOf(leader))
-    world.start(world.nameOf(restarted))
-    world.pass(1_400)
+    world.cutOnly(patient)
+    await world.pass(2_600)
+    world.cutOnly(leader)
+    world.restart(restarted.name)
+    await world.pass(1_400)
     expect(patient.host.raft?.role.type).not.toBe('leader')
-    world.pass(4_000)
+    await world.pass(4_000)
     expect([...world.nodes.values()].filter(({ host }) => host.raft?.role.type === 'leader')).toHaveLength(1)
   })
 })
 
 describe('a member that lacks what is gone', () => {
   /** One member was away while the others wrote and cut their logs. It is back. */
-  function leftBehind() {
+  async function leftBehind() {
     const world = new QuorumWorld()
-    const leader = world.elected()
+    const leader = await world.elected()
     const [absent] = othersOf(world, leader)
     if (absent === undefined) throw new Error('alone')
-    put(world, leader, 'before', 'x')
-    const name = world.nameOf(absent)
-    world.cut.add(name)
-    for (let i = 0; i < 20; i++) put(world, leader, `k${i % 3}`, `value ${i}`)
-    world.pass(100)
-    for (const node of world.nodes.values())
-      if (node !== absent) node.host.onStoreFlushed(node.host.store.meta.applied)
-    world.cut.clear()
-    return { world, leader, absent, name }
+    await put(world, leader, 'before', 'x')
+    world.cutOnly(absent)
+    for (let i = 0; i < 20; i++) await put(world, leader, `k${i % 3}`, `value ${i}`)
+    await world.pass(1_000) // the stores reach the disk
+    world.cutOnly(null)
+    return { world, leader, absent }
   }
 
   test('takes over the leader’s state, and confirms it once that is on its disk', async () => {
-    const { world, leader, absent } = leftBehind()
-    world.pass(600)
-    expect(get(world, absent, 'k1', true)).toBe('value 19')
+    const { world, leader, absent } = await leftBehind()
+    await world.pass(600)
+    expect(await get(world, absent, 'k1', true)).toBe('value 19')
     expect(absent.host.status.receivingSnapshot).toBe(true)
     expect(absent.host.raft?.writes.durableLast).toBe(0)
-    for (const flushed of absent.store.flushes.splice(0)) flushed()
-    await Promise.resolve()
-    await Promise.resolve()
-    world.settle()
-    world.pass(200)
+    for (const flushed of absent.flushes.splice(0)) flushed()
+    await world.scheduler.settle()
+    await world.pass(200)
     expect(absent.host.raft?.writes.durableLast).toBe(leader.host.raft?.log.last)
-    put(world, leader, 'after', 'y')
-    expect(get(world, absent, 'after')).toBe('y')
+    await put(world, leader, 'after', 'y')
+    expect(await get(world, absent, 'after')).toBe('y')
   })
 
-  test('a torso of it is forgotten, but no promise', () => {
-    const { world, name } = leftBehind()
-    world.pass(600)
-    const { store, host } = world.node(name)
+  test('a torso of it is forgotten, but no promise', async () => {
+    const { world, absent } = await leftBehind()
+    await world.pass(600)
+    const { name, host } = absent
     const term = host.raft?.term
-    store.setMeta({ receivingSnapshot: true })
-    const again = world.start(name)
-    expect(again.store.keyCount).toBe(0)
+    host.store.setMeta({ receivingSnapshot: true })
+    const again = world.restart(name)
+    expect(again.host.store.keyCount).toBe(0)
     expect(again.host.raft).toMatchObject({ term, commit: 0 })
     expect(again.host.raft?.log.last).toBe(0)
     // Its writes from here on fit to what it has forgotten.
-    world.pass(600)
-    again.store.setMeta({ receivingSnapshot: true })
-    const third = world.start(name)
+    await world.pass(600)
+    again.host.store.setMeta({ receivingSnapshot: true })
+    const third = world.restart(name)
     expect(third.host.raft?.term).toBeGreaterThanOrEqual(term ?? 0)
     expect(third.host.chain).toBe(CHAIN)
   })
