@@ -1,7 +1,7 @@
 /**
  * A member of a quorum in a data server (`--replication raft`, `raft-lease`). Writes are commands in a log
  * that Raft replicates, and each replica applies committed ones to the same kind of store that a chain has.
- * The rest of the server is the same as for a chain.
+ * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
  */
 import { noChangefeed } from '../../chain/changes.ts'
 import type { ReplicaStatus } from '../../chain/configuration.ts'
@@ -40,6 +40,7 @@ import {
 import { unreachable } from '../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { RaftHost, type RaftUser } from '../../runtime/coordinator/raft-host.ts'
+import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
 import { RaftStorage, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
 import { type HostedReplica, type HostOptions, OutboxHost } from '../../runtime/server/replica-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
@@ -208,7 +209,7 @@ export class QuorumHost extends OutboxHost {
     const recovered = RaftStorage.recover({
       log: this.#log,
       place: `the log of ${this.chain}`,
-      records: torso ? found.filter(({ type }) => type === HARD_STATE) : found,
+      records: torso ? found.filter(({ type }) => type === RECORD_TYPES['hard-state']) : found,
       snapshot: state,
     })
     if (torso) this.#log.forget()
@@ -492,6 +493,3 @@ function ledBy(group: ChainConfig, leader: MemberId, epoch: Epoch): ChainConfig 
  */
 const atLeast = (hardState: StoredRaft['hardState'], { lastTerm }: SnapshotMeta): StoredRaft['hardState'] =>
   hardState.term >= lastTerm ? hardState : { term: asTerm(lastTerm), votedFor: null }
-
-/** See `RECORD_TYPES`. */
-const HARD_STATE = 1
