@@ -21,18 +21,16 @@ export interface EnsembleArguments extends SecretArguments, TlsArguments {
   readonly timeout: string
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
+  /** True: the work may take any time. Otherwise all together must end within `timeout`. */
+  readonly endless?: boolean
 }
 
 const SESSION_MS = 6_000
 
-/**
- * Opens a session, calls `work`, and closes the session in any case.
- * @param options.endless - `work` may take any time. Otherwise all together must end within `--timeout`.
- */
+/** Opens a session, calls `work`, and closes the session in any case. */
 export async function withEnsemble<Result>(
   args: EnsembleArguments,
   work: (client: CoordinatorClient) => Promise<Result>,
-  options: { readonly endless?: boolean } = {},
 ): Promise<Result> {
   const timeoutMs = toDuration(args.timeout, '--timeout')
   const tls = tlsOf(args)
@@ -40,7 +38,7 @@ export async function withEnsemble<Result>(
   const client = coordinator({
     servers: args.coordinator,
     sessionTimeoutMs: SESSION_MS,
-    renewExpired: options.endless ?? false,
+    renewExpired: args.endless ?? false,
     ...access,
     ...(tls && { tls }),
   })
@@ -59,7 +57,7 @@ export async function withEnsemble<Result>(
     const working = introduced(client, args.auth)
       .then(() => (access === CERTIFIED_TREE ? checkTaken(client) : undefined))
       .then(() => work(client))
-    if (options.endless) return await working
+    if (args.endless) return await working
     return await atMost(
       timeoutMs,
       working,

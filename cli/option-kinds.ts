@@ -3,6 +3,9 @@
 /** An option that is on or off, and off by default. */
 export const flag = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
 
+/** An option that is on unless `--no-` stands before its name. */
+export const flagOn = (describe: string) => ({ type: 'boolean', default: true, describe }) as const
+
 /** An option with a text; `undefined` if it is not given. */
 export const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
 

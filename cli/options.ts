@@ -1,5 +1,6 @@
 /** Options that several commands share, and functions that read them. */
 
+import type { InferredOptionTypes } from 'yargs'
 import { addressIn } from '../protocol/address.ts'
 import { DURABILITIES, REPLICATIONS } from '../protocol/cluster.ts'
 import type { Address } from '../protocol/transport.ts'
@@ -84,3 +85,11 @@ export const clusterShapeOptions = {
     'For a new cluster: milliseconds after which a silent data server is considered dead',
   ),
 } as const
+
+export const clusterShapeOf = (args: InferredOptionTypes<typeof clusterShapeOptions>) => ({
+  chainCount: args.chains,
+  replicationFactor: args.replicas,
+  replication: args.replication,
+  durability: args.durability,
+  sessionTimeoutMs: args['session-timeout'],
+})

@@ -12,10 +12,8 @@ import {
   userToJson,
 } from '../runtime/security/user-znode.ts'
 import { UsageError } from './arguments.ts'
-import { accessOf, type EnsembleArguments, ensembleOptions, withEnsemble } from './ensemble.ts'
+import { accessOf, type EnsembleArguments, withEnsemble } from './ensemble.ts'
 import { required, several } from './option-kinds.ts'
-
-export const userOptions = { ...ensembleOptions } as const
 
 export const userPositional = {
   user: required('Name of the user, such as ann'),

@@ -1,7 +1,7 @@
 import { MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
 import { toDuration, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { flag, numberOr, several, text } from '../option-kinds.ts'
+import { flag, flagOn, numberOr, several, text } from '../option-kinds.ts'
 
 export const checkCommand = command({
   command: 'check <files..>',
@@ -14,11 +14,7 @@ export const checkCommand = command({
       choices: MODEL_NAMES,
       describe: 'Model of the store. Default: that of the file or its format',
     },
-    partition: {
-      type: 'boolean',
-      default: true,
-      describe: 'Check independent keys separately; --no-partition gives the same verdict more slowly',
-    },
+    partition: flagOn('Check independent keys separately; --no-partition gives the same verdict more slowly'),
     html: text('Write a page that shows the operations on a time line'),
     timeout: text('Give up after this long: seconds, or 500ms, 10s, 5m. Default: never'),
     memory: numberOr(1024, 'Memory limit in MiB, after which the search gives up'),

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
 import { toWhole, UsageError } from '../arguments.ts'
 import { showLine } from '../bytes.ts'
@@ -8,26 +7,18 @@ import { Lines } from '../output.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 import { tellOutcome } from './put.ts'
 
-const options = {
-  'if-version': text('Only delete this version; for one key'),
-  ...jsonOption,
-  ...storeOptions,
-} as const
-
-const positionals = {
-  keys: several('Keys to delete'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 const OUTSTANDING = 256
 
 export const deleteCommand = command({
   command: 'delete <keys..>',
   aliases: ['del'],
   describe: 'Delete keys; a missing key is no error',
-  positionals,
-  options,
+  positionals: { keys: several('Keys to delete') },
+  options: {
+    'if-version': text('Only delete this version; for one key'),
+    ...jsonOption,
+    ...storeOptions,
+  },
   examples: {
     '$0 delete user:1 user:2': 'each on its own: not one transaction',
     '$0 del lock --if-version 17': 'only if it is still mine',
@@ -36,7 +27,8 @@ export const deleteCommand = command({
   handler: async (args) => {
     const ifVersion = args['if-version']
     const [key = ''] = args.keys
-    if (ifVersion === undefined) return await withStore(args, (client) => deleteAll(client, args))
+    if (ifVersion === undefined)
+      return await withStore(args, (client) => deleteAll(client, args.keys, args.json))
     if (args.keys.length > 1) throw new UsageError('--if-version speaks of one key: name one')
     const version = toWhole(ifVersion, '--if-version', 1)
     const outcome = await withStore(args, (client) => client.delete(key, { ifVersion: version }))
@@ -44,7 +36,7 @@ export const deleteCommand = command({
   },
 })
 
-async function deleteAll(client: Client, { keys, json }: Arguments): Promise<void> {
+async function deleteAll(client: Client, keys: readonly string[], json: boolean): Promise<void> {
   const lines = new Lines()
   for (let i = 0; i < keys.length; i += OUTSTANDING) {
     const some = keys.slice(i, i + OUTSTANDING)

@@ -1,6 +1,5 @@
 import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
-import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
 import { command } from '../command.ts'
 import { flag, required } from '../option-kinds.ts'
@@ -11,23 +10,15 @@ import { recordLine } from '../records/record.ts'
 import { recordsOf } from '../records/store-records.ts'
 import { storeOptions, withStore } from '../store.ts'
 
-const options = {
-  ...prefixOption,
-  overwrite: flag('Replace the file if there is one'),
-  ...storeOptions,
-} as const
-
-const positionals = {
-  file: required('File to write, - for standard output, or redis://host:port'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const exportCommand = command({
   command: 'export <file>',
   describe: 'Write all keys and values as JSON lines, for import, or into a Redis',
-  positionals,
-  options,
+  positionals: { file: required('File to write, - for standard output, or redis://host:port') },
+  options: {
+    ...prefixOption,
+    overwrite: flag('Replace the file if there is one'),
+    ...storeOptions,
+  },
   examples: {
     '$0 export all.ndjson': 'everything',
     '$0 export - --prefix user: | gzip > users.ndjson.gz': 'a part, compressed',
@@ -44,7 +35,14 @@ export const exportCommand = command({
   },
 })
 
-async function exportAll(client: Client, { file, prefix, overwrite }: Arguments): Promise<void> {
+async function exportAll(
+  client: Client,
+  {
+    file,
+    prefix,
+    overwrite,
+  }: { readonly file: string; readonly prefix: string; readonly overwrite: boolean },
+): Promise<void> {
   const target = file === '-' ? null : await openTarget(file, overwrite)
   const lines = new Lines(target ?? process.stdout)
   const progress = new Progress('exporting', null)

@@ -1,6 +1,5 @@
-import type { InferredOptionTypes } from 'yargs'
 import { READ_POLICIES } from '../../client/core/events.ts'
-import type { Client, GetOptions, StoredValue } from '../../client/index.ts'
+import type { StoredValue } from '../../client/index.ts'
 import { KEYS_PER_COMMAND_MAX } from '../../protocol/limits.ts'
 import { jsonBytes } from '../../runtime/json-records.ts'
 import { toConsistency, UsageError } from '../arguments.ts'
@@ -20,24 +19,16 @@ export const readOptions = {
   },
 } as const
 
-const options = {
-  raw: flag('Print the bytes of the value and nothing else, not even a line end; for one key'),
-  ...readOptions,
-  ...jsonOption,
-  ...storeOptions,
-} as const
-
-const positionals = {
-  keys: several('Keys to read'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const getCommand = command({
   command: 'get <keys..>',
   describe: 'Read keys, from any replica; status 1 if one is missing',
-  positionals,
-  options,
+  positionals: { keys: several('Keys to read') },
+  options: {
+    raw: flag('Print the bytes of the value and nothing else, not even a line end; for one key'),
+    ...readOptions,
+    ...jsonOption,
+    ...storeOptions,
+  },
   examples: {
     '$0 get greeting': 'its value; bytes that are not UTF-8 are shown as \\x00',
     '$0 get user:1 user:2 --json': 'one JSON object a line, with version and committed',
@@ -46,32 +37,28 @@ export const getCommand = command({
     '$0 get -- -x': 'a key that begins with a dash',
   },
   handler: async (args) => {
-    if (args.raw && args.keys.length > 1) throw new UsageError('--raw prints one value: name one key')
-    if (args.raw && args.json) throw new UsageError('use --raw or --json, not both')
-    const how: GetOptions = {
-      consistency: toConsistency(args.consistency),
-      readPolicy: args['read-policy'],
-    }
-    await withStore(args, (client) => get(client, args, how))
+    const { keys, raw, json } = args
+    if (raw && keys.length > 1) throw new UsageError('--raw prints one value: name one key')
+    if (raw && json) throw new UsageError('use --raw or --json, not both')
+    const how = { consistency: toConsistency(args.consistency), readPolicy: args['read-policy'] }
+    await withStore(args, async (client) => {
+      const lines = new Lines()
+      for (let i = 0; i < keys.length; i += KEYS_PER_COMMAND_MAX) {
+        const some = keys.slice(i, i + KEYS_PER_COMMAND_MAX)
+        const values = await client.getMany(some, how)
+        for (const [j, key] of some.entries()) {
+          const value = values[j] ?? null
+          if (json) await lines.line(JSON.stringify(itemJson(Buffer.from(key), value)))
+          else if (value !== null && raw) process.stdout.write(value.value)
+          else if (value !== null && keys.length === 1) await lines.line(showText(value.value))
+          else if (value !== null) await lines.line(`${showLine(Buffer.from(key))}\t${showLine(value.value)}`)
+          if (value === null) fail(`no such key: ${quoted(key)}`)
+        }
+      }
+      await lines.flush()
+    })
   },
 })
-
-async function get(client: Client, { keys, raw, json }: Arguments, how: GetOptions): Promise<void> {
-  const lines = new Lines()
-  for (let i = 0; i < keys.length; i += KEYS_PER_COMMAND_MAX) {
-    const some = keys.slice(i, i + KEYS_PER_COMMAND_MAX)
-    const values = await client.getMany(some, how)
-    for (const [j, key] of some.entries()) {
-      const value = values[j] ?? null
-      if (json) await lines.line(JSON.stringify(itemJson(Buffer.from(key), value)))
-      else if (value !== null && raw) process.stdout.write(value.value)
-      else if (value !== null && keys.length === 1) await lines.line(showText(value.value))
-      else if (value !== null) await lines.line(`${showLine(Buffer.from(key))}\t${showLine(value.value)}`)
-      if (value === null) fail(`no such key: ${quoted(key)}`)
-    }
-  }
-  await lines.flush()
-}
 
 /**
  * An item in JSON, as all commands print it. `export` leaves out the version, which an import cannot keep.

@@ -8,17 +8,15 @@ import { say, sayJson, table } from '../output.ts'
 import { jsonOption, serversOf, storeOptions } from '../store.ts'
 import { askServersOf, type StatusArguments } from './status.ts'
 
-const options = {
-  ...jsonOption,
-  ...storeOptions,
-  ...coordinatorOption,
-  timeout: { ...storeOptions.timeout, default: '3s' },
-} as const
-
 export const healthCommand = command({
   command: 'health',
   describe: 'Look at all processes, and say what is wrong and what to do about it',
-  options,
+  options: {
+    ...jsonOption,
+    ...storeOptions,
+    ...coordinatorOption,
+    timeout: { ...storeOptions.timeout, default: '3s' },
+  },
   examples: {
     '$0 health': 'exit status 0: all is well; 1: something needs an operator',
     "$0 health --json | jq -r '.problems[]'": 'for other programs',

@@ -1,6 +1,13 @@
 import { command } from '../command.ts'
 import { insecureOption, refuseOpenBind } from '../open-binds.ts'
-import { clusterShapeOptions, coordinatorOption, httpOptions, logOption, splitList } from '../options.ts'
+import {
+  clusterShapeOf,
+  clusterShapeOptions,
+  coordinatorOption,
+  httpOptions,
+  logOption,
+  splitList,
+} from '../options.ts'
 import { runUntilSignal } from '../run.ts'
 import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../secret-option.ts'
 import { serverTlsOptions, tlsFilesOf } from '../tls-options.ts'
@@ -37,13 +44,7 @@ export const managerCommand = command({
         tls: tlsFilesOf(args),
         formerSecret: formerSecretOf(args),
         http: { host: args['http-host'], port: args['http-port'] },
-        options: {
-          chainCount: args.chains,
-          replicationFactor: args.replicas,
-          replication: args.replication,
-          durability: args.durability,
-          sessionTimeoutMs: args['session-timeout'],
-        },
+        options: clusterShapeOf(args),
         logger,
       }),
     )

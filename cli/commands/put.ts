@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { toDuration, toWhole, UsageError } from '../arguments.ts'
@@ -9,28 +8,22 @@ import { fail, say, sayJson } from '../output.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 import { itemJson } from './get.ts'
 
-const options = {
-  'if-absent': flag('Only if the key has no value'),
-  'if-present': flag('Only if the key has a value'),
-  'if-version': text('Only if this is the key’s version, as get --json shows it'),
-  'expires-in': text('Time after which the key expires, for example 10s'),
-  'keep-expiry': flag('Keep the present expiry of the key'),
-  ...jsonOption,
-  ...storeOptions,
-} as const
-
-const positionals = {
-  key: required('Key, 1 to 4096 bytes'),
-  value: required('Value, up to 8 MiB; - reads it from standard input'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const putCommand = command({
   command: 'put <key> <value>',
   describe: 'Store a value; status 1 if a condition does not hold',
-  positionals,
-  options,
+  positionals: {
+    key: required('Key, 1 to 4096 bytes'),
+    value: required('Value, up to 8 MiB; - reads it from standard input'),
+  },
+  options: {
+    'if-absent': flag('Only if the key has no value'),
+    'if-present': flag('Only if the key has a value'),
+    'if-version': text('Only if this is the key’s version, as get --json shows it'),
+    'expires-in': text('Time after which the key expires, for example 10s'),
+    'keep-expiry': flag('Keep the present expiry of the key'),
+    ...jsonOption,
+    ...storeOptions,
+  },
   examples: {
     '$0 put greeting hello': 'stores it on every replica of its chain',
     '$0 put photo - < photo.jpg': 'any bytes, from standard input',
@@ -38,29 +31,25 @@ export const putCommand = command({
     '$0 put user:1 next --if-version 17': 'only if nobody else wrote meanwhile',
   },
   handler: async (args) => {
-    const conditions = toPutOptions(args)
+    const ifVersion = args['if-version']
+    const expiresIn = args['expires-in']
+    const conditions = [args['if-absent'], args['if-present'], ifVersion !== undefined].filter(Boolean)
+    if (conditions.length > 1)
+      throw new UsageError('use only one of --if-absent, --if-present and --if-version')
+    if (expiresIn !== undefined && args['keep-expiry'])
+      throw new UsageError('use --expires-in or --keep-expiry, not both')
+    const how: PutOptions = {
+      ifAbsent: args['if-absent'],
+      ifPresent: args['if-present'],
+      ...(ifVersion === undefined ? {} : { ifVersion: toWhole(ifVersion, '--if-version', 1) }),
+      ...(expiresIn === undefined ? {} : { expiresInMs: toDuration(expiresIn, '--expires-in') }),
+      keepExpiry: args['keep-expiry'],
+    }
     const value = args.value === '-' ? await readAll(process.stdin) : args.value
-    const outcome = await withStore(args, (client) => client.put(args.key, value, conditions))
+    const outcome = await withStore(args, (client) => client.put(args.key, value, how))
     tellOutcome('stored', args, outcome)
   },
 })
-
-function toPutOptions(args: Arguments): PutOptions {
-  const ifVersion = args['if-version']
-  const expiresIn = args['expires-in']
-  const conditions = [args['if-absent'], args['if-present'], ifVersion !== undefined].filter(Boolean)
-  if (conditions.length > 1)
-    throw new UsageError('use only one of --if-absent, --if-present and --if-version')
-  if (expiresIn !== undefined && args['keep-expiry'])
-    throw new UsageError('use --expires-in or --keep-expiry, not both')
-  return {
-    ifAbsent: args['if-absent'],
-    ifPresent: args['if-present'],
-    ...(ifVersion === undefined ? {} : { ifVersion: toWhole(ifVersion, '--if-version', 1) }),
-    ...(expiresIn === undefined ? {} : { expiresInMs: toDuration(expiresIn, '--expires-in') }),
-    keepExpiry: args['keep-expiry'],
-  }
-}
 
 /** Reads a stream, but stops soon after the limit, because the store would refuse the rest. */
 async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {

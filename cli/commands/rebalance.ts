@@ -1,5 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { allMoves } from '../../coordinator/manager/balance.ts'
 import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
@@ -15,28 +13,24 @@ import { waitFor } from '../wait-for.ts'
 import { writeOrder } from '../write-order.ts'
 import { outOfShape } from './scale.ts'
 
-const options = {
-  plan: flag('Only show what would be moved, and why'),
-  by: {
-    choices: ['bytes', 'load'] as const,
-    describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
-    conflicts: 'auto',
-  },
-  auto: {
-    choices: ['on', 'off'] as const,
-    describe: 'Let the manager move members by itself whenever that evens out zones, members or bytes',
-  },
-  wait: flag('Wait until everything is moved'),
-  ...ensembleOptions,
-} as const
-
-type Arguments = InferredOptionTypes<typeof options>
-
 export const rebalanceCommand = command({
   command: 'rebalance',
   describe:
     'Even out members, bytes, heads and tails over servers and zones, or slots over chains, while they serve',
-  options,
+  options: {
+    plan: flag('Only show what would be moved, and why'),
+    by: {
+      choices: ['bytes', 'load'] as const,
+      describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
+      conflicts: 'auto',
+    },
+    auto: {
+      choices: ['on', 'off'] as const,
+      describe: 'Let the manager move members by itself whenever that evens out zones, members or bytes',
+    },
+    wait: flag('Wait until everything is moved'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 rebalance --plan': 'shows what would be moved, and why',
     '$0 rebalance': 'after servers were added, or after a rolling upgrade',
@@ -48,33 +42,30 @@ export const rebalanceCommand = command({
     'One member moves at a time, and only while all chains are well. A new member serves before another one leaves. To move a head, that head leaves its chain and joins',
     'again at the tail: for a moment, the chain has one member less. With --auto on the manager never does that; it does so only for this command.',
   ].join(' '),
-  handler: async (args) =>
-    withEnsemble(
-      args,
-      (client) => (args.by === undefined ? rebalance(client, args) : rebalanceSlots(client, args.by, args)),
-      { endless: args.wait },
-    ),
+  handler: async (args) => {
+    const { by, plan, auto, wait } = args
+    await withEnsemble({ ...args, endless: wait }, async (client) => {
+      if (by !== undefined) return rebalanceSlots(client, by, args)
+      const tree = await readClusterTree(client)
+      if (hasFixedMembers(tree.options.replication))
+        throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
+      if (plan) return say(planText(tree))
+      if (auto !== undefined) {
+        await changeCluster(client, () => ({ autoBalance: auto === 'on' }))
+        return say(
+          auto === 'on'
+            ? 'the manager moves members by itself from now on'
+            : 'the manager moves members only when it is told to',
+        )
+      }
+      await client.ensurePath(PATHS.orders)
+      await writeOrder(client, BALANCE_ORDER_PATH, null)
+      if (!wait) return say('the manager does it; `catenary chain list` shows how far it is')
+      await waitFor(client, stillUneven, 'The manager goes on by itself')
+      say('the work of the servers is as even as it can be')
+    })
+  },
 })
-
-async function rebalance(client: CoordinatorClient, { plan, auto, wait }: Arguments): Promise<void> {
-  const tree = await readClusterTree(client)
-  if (hasFixedMembers(tree.options.replication))
-    throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
-  if (plan) return say(planText(tree))
-  if (auto !== undefined) {
-    await changeCluster(client, () => ({ autoBalance: auto === 'on' }))
-    return say(
-      auto === 'on'
-        ? 'the manager moves members by itself from now on'
-        : 'the manager moves members only when it is told to',
-    )
-  }
-  await client.ensurePath(PATHS.orders)
-  await writeOrder(client, BALANCE_ORDER_PATH, null)
-  if (!wait) return say('the manager does it; `catenary chain list` shows how far it is')
-  await waitFor(client, stillUneven, 'The manager goes on by itself')
-  say('the work of the servers is as even as it can be')
-}
 
 /** Says what the manager will move next; null: the order has ended. */
 function stillUneven(tree: ClusterTree): string | null {

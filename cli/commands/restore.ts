@@ -65,9 +65,9 @@ async function restoreTree(args: Arguments): Promise<void> {
       if (block.type === 'znodes') znodes.push(...jsonOf<readonly SavedZnode[]>(block))
     },
   })
-  const restored = await withEnsemble(args, (client) => restoreZnodes(client, znodes, args.overwrite), {
-    endless: true,
-  })
+  const restored = await withEnsemble({ ...args, endless: true }, (client) =>
+    restoreZnodes(client, znodes, args.overwrite),
+  )
   const { created, replaced, kept, refused } = restored
   note(`restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} were there`)
   if (refused.length > 0)

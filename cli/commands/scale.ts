@@ -45,14 +45,10 @@ export const scaleCommand = command({
     if (replicas === undefined && chains === undefined)
       throw new UsageError('say what is to change: --replicas or --chains')
     if (replicas === undefined && chain !== undefined) throw new UsageError('--chain belongs to --replicas')
-    await withEnsemble(
-      args,
-      async (client) => {
-        if (replicas !== undefined) await scaleMembers(client, { ...args, replicas })
-        if (chains !== undefined) await scaleChains(client, { ...args, chains })
-      },
-      { endless: args.wait },
-    )
+    await withEnsemble({ ...args, endless: args.wait }, async (client) => {
+      if (replicas !== undefined) await scaleMembers(client, { ...args, replicas })
+      if (chains !== undefined) await scaleChains(client, { ...args, chains })
+    })
   },
 })
 

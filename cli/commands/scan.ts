@@ -1,5 +1,4 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { Client, ScanOptions } from '../../client/index.ts'
+import type { ScanItem, ScanOptions } from '../../client/index.ts'
 import { jsonBytes } from '../../runtime/json-records.ts'
 import { toConsistency, toWhole } from '../arguments.ts'
 import { showLine } from '../bytes.ts'
@@ -10,23 +9,19 @@ import { Lines } from '../output.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 import { itemJson, readOptions } from './get.ts'
 
-const options = {
-  ...prefixOption,
-  limit: text('Stop after this number of keys'),
-  'keys-only': flag('Print keys without values'),
-  ...readOptions,
-  ...jsonOption,
-  ...storeOptions,
-} as const
-
-type Arguments = InferredOptionTypes<typeof options>
-
 const PAGE_SIZE = 256
 
 export const scanCommand = command({
   command: 'scan',
   describe: 'List keys and values in byte order, of all chains',
-  options,
+  options: {
+    ...prefixOption,
+    limit: text('Stop after this number of keys'),
+    'keys-only': flag('Print keys without values'),
+    ...readOptions,
+    ...jsonOption,
+    ...storeOptions,
+  },
   examples: {
     '$0 scan --prefix user: --limit 10': 'key, tab, value',
     '$0 scan --keys-only | wc -l': 'how many keys there are',
@@ -42,26 +37,21 @@ export const scanCommand = command({
       consistency: toConsistency(args.consistency),
       readPolicy: args['read-policy'],
     }
-    await withStore(args, (client) => scan(client, { ...args, how, most: limit }))
+    await withStore(args, async (client) => {
+      const lines = new Lines()
+      let count = 0
+      for await (const item of client.scan(how)) {
+        await lines.line(itemLine(item, { json: args.json, keysOnly: args['keys-only'] }))
+        if (++count >= limit) break
+      }
+      await lines.flush()
+    })
   },
 })
 
-async function scan(
-  client: Client,
-  { how, most, json, 'keys-only': keysOnly }: Arguments & { how: ScanOptions; most: number },
-): Promise<void> {
-  const lines = new Lines()
-  let count = 0
-  for await (const item of client.scan(how)) {
-    const { keyBytes } = item
-    if (json)
-      await lines.line(JSON.stringify(keysOnly ? jsonBytes('key', keyBytes) : itemJson(keyBytes, item)))
-    else if (keysOnly) await lines.line(showLine(keyBytes))
-    else
-      await lines.line(
-        `${showLine(keyBytes)}\t${item.type === 'string' ? showLine(item.value) : `(${item.type})`}`,
-      )
-    if (++count >= most) break
-  }
-  await lines.flush()
+function itemLine(item: ScanItem, { json, keysOnly }: { json: boolean; keysOnly: boolean }): string {
+  const { keyBytes } = item
+  if (json) return JSON.stringify(keysOnly ? jsonBytes('key', keyBytes) : itemJson(keyBytes, item))
+  if (keysOnly) return showLine(keyBytes)
+  return `${showLine(keyBytes)}\t${item.type === 'string' ? showLine(item.value) : `(${item.type})`}`
 }

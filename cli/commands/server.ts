@@ -7,47 +7,45 @@ import { runUntilSignal } from '../run.ts'
 import { secretOf, secretOption } from '../secret-option.ts'
 import { serverTlsOptions, tlsFilesOf } from '../tls-options.ts'
 
-const options = {
-  id: required('Name of this server, stable across restarts, for example n1'),
-  data: required('Data directory, which no other process uses'),
-  host: textOr('127.0.0.1', 'Address to listen on, under which others reach this server'),
-  port: numberOr(7001, 'Port for clients and for the other servers; 0 takes a free one'),
-  'http-port': numberOr(8001, 'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one'),
-  'redis-port': number('Port for clients of Redis Cluster; 0 takes a free one. Default: no such port'),
-  'redis-replica-port': number(
-    'Second port of the Redis door, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
-  ),
-  'redis-proxy': flag(
-    'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
-  ),
-  zone: textOr('', 'Failure domain: a chain is spread over zones'),
-  'session-timeout': number(
-    'Milliseconds after which this server is considered dead if it is silent. Default: as the cluster has it when this server starts (catenary settings)',
-  ),
-  'coordinator-tick': numberOr(
-    0,
-    'Only with Apache ZooKeeper: its tickTime in milliseconds, by which a renewal may reach its leader late',
-  ),
-  'join-rate': numberOr(
-    10,
-    'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
-  ),
-  'fan-out-bytes': number(
-    'Writes of so many bytes go from the head to all members at once, and only their positions down the chain (CRAQ, section 4.2). Default: none. Give all servers the same',
-  ),
-  ...coordinatorOption,
-  ...clusterOption,
-  ...transportOption,
-  ...secretOption,
-  ...serverTlsOptions,
-  ...insecureOption,
-  ...logOption,
-} as const
-
 export const serverCommand = command({
   command: 'server',
   describe: 'Run a data server: replicas of one or more chains',
-  options,
+  options: {
+    id: required('Name of this server, stable across restarts, for example n1'),
+    data: required('Data directory, which no other process uses'),
+    host: textOr('127.0.0.1', 'Address to listen on, under which others reach this server'),
+    port: numberOr(7001, 'Port for clients and for the other servers; 0 takes a free one'),
+    'http-port': numberOr(8001, 'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one'),
+    'redis-port': number('Port for clients of Redis Cluster; 0 takes a free one. Default: no such port'),
+    'redis-replica-port': number(
+      'Second port of the Redis door, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
+    ),
+    'redis-proxy': flag(
+      'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
+    ),
+    zone: textOr('', 'Failure domain: a chain is spread over zones'),
+    'session-timeout': number(
+      'Milliseconds after which this server is considered dead if it is silent. Default: as the cluster has it when this server starts (catenary settings)',
+    ),
+    'coordinator-tick': numberOr(
+      0,
+      'Only with Apache ZooKeeper: its tickTime in milliseconds, by which a renewal may reach its leader late',
+    ),
+    'join-rate': numberOr(
+      10,
+      'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
+    ),
+    'fan-out-bytes': number(
+      'Writes of so many bytes go from the head to all members at once, and only their positions down the chain (CRAQ, section 4.2). Default: none. Give all servers the same',
+    ),
+    ...coordinatorOption,
+    ...clusterOption,
+    ...transportOption,
+    ...secretOption,
+    ...serverTlsOptions,
+    ...insecureOption,
+    ...logOption,
+  },
   examples: {
     '$0 server --id n1 --data ./n1 --port 7001 --http-port 8001': 'the first of three',
     '$0 server --id n2 --data ./n2 --port 7002 --http-port 8002': 'the second',

@@ -1,5 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type ClusterOptions, DURABILITIES, hasFixedMembers } from '../../protocol/cluster.ts'
 import { changeCluster } from '../../runtime/manager/cluster-znode.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
@@ -12,29 +10,25 @@ import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
 import { withReplicas } from './scale.ts'
 
-const options = {
-  durability: {
-    choices: DURABILITIES,
-    describe: 'Where a write has to be at each member before it is acknowledged',
-  },
-  'session-timeout': number('Milliseconds after which a silent data server is considered dead'),
-  replicas: number('Number of members of each chain, as catenary scale changes it'),
-  'auto-balance': {
-    choices: ['on', 'off'] as const,
-    describe:
-      'Whether members move by themselves to even out the work, as catenary rebalance --auto changes it',
-  },
-  ...yesOption,
-  ...jsonOption,
-  ...ensembleOptions,
-} as const
-
-type Arguments = InferredOptionTypes<typeof options>
-
 export const settingsCommand = command({
   command: 'settings',
   describe: 'Show the settings of the cluster, or change them while it serves',
-  options,
+  options: {
+    durability: {
+      choices: DURABILITIES,
+      describe: 'Where a write has to be at each member before it is acknowledged',
+    },
+    'session-timeout': number('Milliseconds after which a silent data server is considered dead'),
+    replicas: number('Number of members of each chain, as catenary scale changes it'),
+    'auto-balance': {
+      choices: ['on', 'off'] as const,
+      describe:
+        'Whether members move by themselves to even out the work, as catenary rebalance --auto changes it',
+    },
+    ...yesOption,
+    ...jsonOption,
+    ...ensembleOptions,
+  },
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
@@ -45,23 +39,29 @@ export const settingsCommand = command({
     'session-timeout: from the next start of each server, unless it was started with --session-timeout.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
-  handler: async (args) => withEnsemble(args, (client) => settings(client, args), { endless: true }),
+  handler: async (args) => {
+    const { durability, replicas, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
+    await withEnsemble({ ...args, endless: true }, async (client) => {
+      const before = await readClusterTree(client)
+      const change: Partial<ClusterOptions> = {
+        ...(durability !== undefined && { durability }),
+        ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
+        ...(replicas !== undefined && withReplicas(before.options, replicas, undefined)),
+        ...(balance !== undefined && { autoBalance: balance === 'on' }),
+      }
+      if (Object.keys(change).length > 0) {
+        checkChange(before, change)
+        refuseWeaker(before.options, { ...before.options, ...change }, args.yes)
+        await changeCluster(client, () => change)
+        if (change.durability !== undefined)
+          await waitFor(client, notYetDurable, 'The servers that run follow by themselves')
+      }
+      const tree = await readClusterTree(client)
+      if (args.json) sayJson(tree.options)
+      else say(settingsText(tree))
+    })
+  },
 })
-
-async function settings(client: CoordinatorClient, args: Arguments): Promise<void> {
-  const before = await readClusterTree(client)
-  const change = changeOf(before.options, args)
-  if (Object.keys(change).length > 0) {
-    checkChange(before, change)
-    refuseWeaker(before.options, { ...before.options, ...change }, args.yes)
-    await changeCluster(client, () => change)
-    if (change.durability !== undefined)
-      await waitFor(client, notYetDurable, 'The servers that run follow by themselves')
-  }
-  const tree = await readClusterTree(client)
-  if (args.json) sayJson(tree.options)
-  else say(settingsText(tree))
-}
 
 /** @throws the cluster, or a server of it, cannot follow. */
 export function checkChange({ options: now, servers }: ClusterTree, change: Partial<ClusterOptions>): void {
@@ -72,17 +72,6 @@ export function checkChange({ options: now, servers }: ClusterTree, change: Part
     throw new Error(
       `${old.map(({ server }) => server).join(', ')} would not follow, because an older version runs there: nothing was changed. Finish the upgrade first`,
     )
-}
-
-/** Returns the options that these arguments change. */
-function changeOf(now: ClusterOptions, args: Arguments): Partial<ClusterOptions> {
-  const { durability, replicas, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
-  return {
-    ...(durability !== undefined && { durability }),
-    ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
-    ...(replicas !== undefined && withReplicas(now, replicas, undefined)),
-    ...(balance !== undefined && { autoBalance: balance === 'on' }),
-  }
 }
 
 /** Servers at which something else applies than the cluster wants. */

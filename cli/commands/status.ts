@@ -52,12 +52,8 @@ export const statusCommand = command({
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked (--coordinator).',
   ].join('\n'),
-  handler: async (args) => (args.watch ? watch(args) : showOnce(args)),
+  handler: async (args) => (args.watch ? watch(args) : say(await statusText(args, args.json))),
 })
-
-async function showOnce(args: Arguments): Promise<void> {
-  say(await statusText(args, args.json))
-}
 
 /** Shows the status again and again. It connects anew each time, as a new client would. */
 async function watch(args: Arguments): Promise<void> {

@@ -2,6 +2,7 @@ import type { InferredOptionTypes } from 'yargs'
 import { type Grant, textOfGrant } from '../../protocol/access.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'
 import { command } from '../command.ts'
+import { ensembleOptions } from '../ensemble.ts'
 import { say, sayJson, table } from '../output.ts'
 import { newPassword, passwordFileOption } from '../password.ts'
 import { jsonOption } from '../store.ts'
@@ -15,7 +16,6 @@ import {
   removeUser,
   toGrants,
   toUserName,
-  userOptions,
   userPositional,
   withGrants,
   withoutGrants,
@@ -29,7 +29,7 @@ const addUserCommand = command({
     ...userPositional,
     grants: { ...grantsPositional.grants, demandOption: false, default: [] as string[] } as const,
   },
-  options: { ...passwordFileOption, ...userOptions },
+  options: { ...passwordFileOption, ...ensembleOptions },
   examples: {
     '$0 user add ann write:users/ read:public/': 'asks for the password',
     '$0 user add backup admin: --password-file backup.password': 'may do everything',
@@ -50,7 +50,7 @@ const passwdUserCommand = command({
   command: 'passwd <user>',
   describe: 'Change the password of a user, and close connections that used the old one',
   positionals: userPositional,
-  options: { ...passwordFileOption, ...userOptions },
+  options: { ...passwordFileOption, ...ensembleOptions },
   examples: {
     '$0 user passwd ann': 'asks for it',
     '$0 user passwd app --password-file app.password': 'takes it from a file',
@@ -65,13 +65,13 @@ const passwdUserCommand = command({
 })
 
 const grantPositionals = { ...userPositional, ...grantsPositional } as const
-type Arguments = InferredOptionTypes<typeof userOptions & typeof grantPositionals>
+type Arguments = InferredOptionTypes<typeof ensembleOptions & typeof grantPositionals>
 
 const grantUserCommand = command({
   command: 'grant <user> <grants..>',
   describe: 'Add grants to a user; they apply at once',
   positionals: grantPositionals,
-  options: userOptions,
+  options: ensembleOptions,
   examples: {
     '$0 user grant ann read:public/': 'besides what she may do already',
   },
@@ -83,7 +83,7 @@ const revokeUserCommand = command({
   command: 'revoke <user> <grants..>',
   describe: 'Remove grants from a user; they end at once',
   positionals: grantPositionals,
-  options: userOptions,
+  options: ensembleOptions,
   examples: {
     '$0 user revoke ann read:public/': 'a grant as `catenary user list` shows it',
   },
@@ -106,7 +106,7 @@ const removeUserCommand = command({
   command: 'remove <user>',
   describe: 'Remove a user, and close all connections of this user',
   positionals: userPositional,
-  options: userOptions,
+  options: ensembleOptions,
   examples: {
     '$0 user remove ann': '',
   },
@@ -119,7 +119,7 @@ const removeUserCommand = command({
 const listUsersCommand = command({
   command: 'list',
   describe: 'List the users and their grants',
-  options: { ...jsonOption, ...userOptions },
+  options: { ...jsonOption, ...ensembleOptions },
   examples: {
     '$0 user list': '',
     "$0 user list --json | jq '.[].name'": 'for other programs',

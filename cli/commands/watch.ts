@@ -1,5 +1,4 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { Change, Client, WatchOptions } from '../../client/index.ts'
+import type { Change } from '../../client/index.ts'
 import { changeJson, isNewExpiry } from '../../runtime/json-records.ts'
 import { toWhole, UsageError } from '../arguments.ts'
 import { showLine } from '../bytes.ts'
@@ -8,28 +7,20 @@ import { flag, text, textOr } from '../option-kinds.ts'
 import { interrupted, Lines, note } from '../output.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 
-const options = {
-  snapshot: flag('First show all present keys, then the changes'),
-  'from-seq': text(
-    'Continue from here: a number for all chains, or c0=17,c1=4 as this command prints at its end',
-  ),
-  limit: text('Stop after this number of changes'),
-  'keys-only': flag('Print keys without values'),
-  ...jsonOption,
-  ...storeOptions,
-} as const
-
-const positionals = {
-  prefix: textOr('', 'Only keys with this prefix'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const watchCommand = command({
   command: 'watch [prefix]',
   describe: 'Show changes as they are committed, until Ctrl-C',
-  positionals,
-  options,
+  positionals: { prefix: textOr('', 'Only keys with this prefix') },
+  options: {
+    snapshot: flag('First show all present keys, then the changes'),
+    'from-seq': text(
+      'Continue from here: a number for all chains, or c0=17,c1=4 as this command prints at its end',
+    ),
+    limit: text('Stop after this number of changes'),
+    'keys-only': flag('Print keys without values'),
+    ...jsonOption,
+    ...storeOptions,
+  },
   examples: {
     '$0 watch user:': 'chain, seq, put or delete, key, value',
     '$0 watch --snapshot --json': 'everything there is, and every change of it, one JSON object a line',
@@ -38,34 +29,27 @@ export const watchCommand = command({
   epilogue:
     'Changes of one chain are shown in order, and at least once: drop those that you know by chain and seq.',
   handler: async (args) => {
-    if (args.snapshot && args['from-seq'] !== undefined)
-      throw new UsageError('use --snapshot or --from-seq, not both')
-    const fromSeq = args['from-seq']
-    const how: WatchOptions = {
-      snapshot: args.snapshot,
-      ...(fromSeq === undefined ? {} : { fromSeq: toPositions(fromSeq) }),
-    }
+    const { prefix, snapshot, json, 'from-seq': fromSeq, 'keys-only': keysOnly } = args
+    if (snapshot && fromSeq !== undefined) throw new UsageError('use --snapshot or --from-seq, not both')
+    const how = { snapshot, ...(fromSeq !== undefined && { fromSeq: toPositions(fromSeq) }) }
     const most = args.limit === undefined ? Number.POSITIVE_INFINITY : toWhole(args.limit, '--limit', 1)
-    await withStore(args, (client) => watch(client, { ...args, how, most }))
+    await withStore(args, async (client) => {
+      const lines = new Lines()
+      const watch = client.watch(prefix, how)
+      void interrupted().then(() => watch.close())
+      let count = 0
+      for await (const change of watch) {
+        await lines.line(
+          json ? JSON.stringify(changeJson(change, { keysOnly })) : changeLine(change, keysOnly),
+        )
+        if (++count >= most) break
+      }
+      await lines.flush()
+      const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)
+      if (positions.length > 0) note(`to go on from here: --from-seq ${positions.join(',')}`)
+    })
   },
 })
-
-async function watch(
-  client: Client,
-  { prefix, how, most, json, 'keys-only': keysOnly }: Arguments & { how: WatchOptions; most: number },
-): Promise<void> {
-  const lines = new Lines()
-  const watch = client.watch(prefix, how)
-  void interrupted().then(() => watch.close())
-  let count = 0
-  for await (const change of watch) {
-    await lines.line(json ? JSON.stringify(changeJson(change, { keysOnly })) : changeLine(change, keysOnly))
-    if (++count >= most) break
-  }
-  await lines.flush()
-  const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)
-  if (positions.length > 0) note(`to go on from here: --from-seq ${positions.join(',')}`)
-}
 
 function changeLine(change: Change, keysOnly: boolean): string {
   const { chain, seq, keyBytes, fieldBytes, value } = change

@@ -54,10 +54,8 @@ export const takeBackupCommand = command({
       const look = () => clusterOfServers({ ...args, servers }, splitList(servers))
       return show(args, await take(args, look, await treeOf(args, (await look()).options.clusterId)))
     }
-    const taken = await withEnsemble(
-      args,
-      async (client) => take(args, () => readClusterTree(client), await savedTree(client)),
-      { endless: true },
+    const taken = await withEnsemble({ ...args, endless: true }, async (client) =>
+      take(args, () => readClusterTree(client), await savedTree(client)),
     )
     show(args, taken)
   },
@@ -79,7 +77,7 @@ async function treeOf(args: Arguments, clusterId: string): Promise<SavedTree | n
     const found = await readClusterTree(client).catch(() => null)
     return found?.options.clusterId === clusterId ? savedTree(client) : null
   }
-  const tree = seen.some(({ serves }) => serves) ? await withEnsemble(args, work, { endless: true }) : null
+  const tree = seen.some(({ serves }) => serves) ? await withEnsemble({ ...args, endless: true }, work) : null
   if (tree === null)
     note(
       `catenary: users and znodes are left out: none of the coordinators ${args.coordinator} serves the tree of this cluster`,

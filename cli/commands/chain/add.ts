@@ -1,4 +1,3 @@
-import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { membersText } from '../../cluster-status.ts'
 import {
   type ClusterTree,
@@ -9,29 +8,19 @@ import {
 } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { several } from '../../option-kinds.ts'
+import { flagOn, several } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
 import { removeMarker } from './drain.ts'
 
-const options = {
-  wait: {
-    type: 'boolean',
-    default: true,
-    describe: 'Wait until each server is a member, or no chain needs it',
-  },
-  ...ensembleOptions,
-} as const
-
-const positionals = {
-  servers: several('Ids of data servers, such as n1'),
-} as const
-
 export const addCommand = command({
   command: 'add <servers..>',
   describe: 'Use drained servers again, and wait until they are members',
-  positionals,
-  options,
+  positionals: { servers: several('Ids of data servers, such as n1') },
+  options: {
+    wait: flagOn('Wait until each server is a member, or no chain needs it'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 chain add n1': 'after catenary chain drain n1',
     '$0 server --id n4 --data ./n4 --port 7004 --http-port 8004': 'how a new server is added: start it',
@@ -40,35 +29,35 @@ export const addCommand = command({
     'A new server needs no command: once it runs, the manager takes it into every chain that lacks members, at the tail. Servers',
     'that no chain needs stand by, and replace the next one that fails. This command takes the drain marker off those named.',
   ].join(' '),
-  handler: async (args) =>
-    withEnsemble(args, (client) => add(client, args.servers, args.wait), { endless: args.wait }),
+  handler: async (args) => {
+    const { servers, wait } = args
+    await withEnsemble({ ...args, endless: wait }, async (client) => {
+      const tree = await readClusterTree(client)
+      const unknown: string[] = []
+      for (const server of servers) {
+        const wasDrained = await removeMarker(client, server)
+        if (wasDrained) say(`${server} is not drained any more`)
+        // A server that was drained may be restarting at the moment, so wait for it.
+        if (!tree.servers.has(server) && !(wasDrained && wait)) unknown.push(server)
+      }
+      if (unknown.length > 0) {
+        throw new Error(
+          `${unknown.join(', ')} not running (${knownServers(tree)}): start it with catenary server --id ${unknown[0]} --data DIRECTORY; the manager then adds it by itself`,
+        )
+      }
+      if (!wait) return
+      for (const server of servers) {
+        await waitFor(client, (now) => notYetMember(now, server), 'The manager goes on by itself')
+        const chains = chainsWith(await readClusterTree(client), server).map(({ chain }) => chain)
+        say(
+          chains.length > 0
+            ? `${server} is a member of ${chains.join(', ')}`
+            : `${server} stands by: every chain has all its members`,
+        )
+      }
+    })
+  },
 })
-
-async function add(client: CoordinatorClient, servers: readonly string[], wait: boolean): Promise<void> {
-  const tree = await readClusterTree(client)
-  const unknown: string[] = []
-  for (const server of servers) {
-    const wasDrained = await removeMarker(client, server)
-    if (wasDrained) say(`${server} is not drained any more`)
-    // A server that was drained may be restarting at the moment, so wait for it.
-    if (!tree.servers.has(server) && !(wasDrained && wait)) unknown.push(server)
-  }
-  if (unknown.length > 0) {
-    throw new Error(
-      `${unknown.join(', ')} not running (${knownServers(tree)}): start it with catenary server --id ${unknown[0]} --data DIRECTORY; the manager then adds it by itself`,
-    )
-  }
-  if (!wait) return
-  for (const server of servers) {
-    await waitFor(client, (now) => notYetMember(now, server), 'The manager goes on by itself')
-    const chains = chainsWith(await readClusterTree(client), server).map(({ chain }) => chain)
-    say(
-      chains.length > 0
-        ? `${server} is a member of ${chains.join(', ')}`
-        : `${server} stands by: every chain has all its members`,
-    )
-  }
-}
 
 /** Says what the server still waits for; null: nothing. */
 export function notYetMember(tree: ClusterTree, server: string): string | null {

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
@@ -11,33 +10,21 @@ import {
 } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { flag, required } from '../../option-kinds.ts'
+import { flag, flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
 import { writeOrder } from '../../write-order.ts'
 
-const options = {
-  undo: flag('Remove the marker, so that the manager may use the server again'),
-  force: flag('Leave each chain at once, even without a replacement; the last serving member always stays'),
-  wait: {
-    type: 'boolean',
-    default: true,
-    describe: 'Wait until the server is in no chain; --no-wait only sets the marker',
-  },
-  ...ensembleOptions,
-} as const
-
-const serverPositional = {
-  server: required('Id of a data server, such as n1'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof serverPositional>
-
 export const drainCommand = command({
   command: 'drain <server>',
   describe: 'Remove a server from each of its chains as soon as its replacement serves',
-  positionals: serverPositional,
-  options,
+  positionals: { server: required('Id of a data server, such as n1') },
+  options: {
+    undo: flag('Remove the marker, so that the manager may use the server again'),
+    force: flag('Leave each chain at once, even without a replacement; the last serving member always stays'),
+    wait: flagOn('Wait until the server is in no chain; --no-wait only sets the marker'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 chain drain n1': 'then n1 may be stopped',
     '$0 chain drain n1 --no-wait': 'marks it and returns',
@@ -48,17 +35,28 @@ export const drainCommand = command({
     'A server stays in a chain until enough others serve: start another server first, or use --force. Ctrl-C ends the command, not the draining.',
   ].join(' '),
   handler: async (args) => {
-    const { server, undo, wait } = args
-    return withEnsemble(args, (client) => (undo ? unmark(client, server) : drain(client, args)), {
-      endless: wait && !undo,
+    const { server, undo, force, wait } = args
+    await withEnsemble({ ...args, endless: wait && !undo }, async (client) => {
+      if (undo) {
+        const was = await removeMarker(client, server)
+        return say(was ? `${server} is not drained any more` : `${server} was not being drained`)
+      }
+      const tree = await readClusterTree(client)
+      if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {
+        throw new Error(`no server ${server} is registered or in a chain; ${knownServers(tree)}`)
+      }
+      await client.ensurePath(PATHS.drain)
+      await writeOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
+      if (!wait) return say(`${server} is marked to be drained`)
+      await waitFor(
+        client,
+        (now) => stillIn(now, server),
+        `${server} is still marked; --undo takes that back`,
+      )
+      say(`${server} is in no chain`)
     })
   },
 })
-
-async function unmark(client: CoordinatorClient, server: string): Promise<void> {
-  const was = await removeMarker(client, server)
-  say(was ? `${server} is not drained any more` : `${server} was not being drained`)
-}
 
 /** @returns whether there was a marker. */
 export async function removeMarker(client: CoordinatorClient, server: string): Promise<boolean> {
@@ -69,18 +67,6 @@ export async function removeMarker(client: CoordinatorClient, server: string): P
     if (isCoordinatorError(error, 'NO_NODE')) return false
     throw error
   }
-}
-
-async function drain(client: CoordinatorClient, { server, force, wait }: Arguments): Promise<void> {
-  const tree = await readClusterTree(client)
-  if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {
-    throw new Error(`no server ${server} is registered or in a chain; ${knownServers(tree)}`)
-  }
-  await client.ensurePath(PATHS.drain)
-  await writeOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
-  if (!wait) return say(`${server} is marked to be drained`)
-  await waitFor(client, (now) => stillIn(now, server), `${server} is still marked; --undo takes that back`)
-  say(`${server} is in no chain`)
 }
 
 /** Says which chains the server is still in; null: none. */

@@ -8,12 +8,10 @@ import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
 import { say, sayJson, table } from '../../output.ts'
 import { jsonOption } from '../../store.ts'
 
-const options = { ...jsonOption, ...ensembleOptions } as const
-
 export const listCommand = command({
   command: 'list',
   describe: 'List chains and servers as the coordinators know them',
-  options,
+  options: { ...jsonOption, ...ensembleOptions },
   examples: {
     '$0 chain list': 'works while the data servers do not',
     '$0 chain list --json': 'for other programs',

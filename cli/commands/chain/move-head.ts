@@ -1,5 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { whyNotHead } from '../../../coordinator/manager/shape-rules.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../../protocol/cluster.ts'
@@ -9,32 +7,20 @@ import { membersText } from '../../cluster-status.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { required } from '../../option-kinds.ts'
+import { flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
 import { writeOrder } from '../../write-order.ts'
 
-const options = {
-  to: { type: 'string', demandOption: true, requiresArg: true, describe: 'The member that becomes the head' },
-  wait: {
-    type: 'boolean',
-    default: true,
-    describe: 'Wait until it is the head; --no-wait only gives the order',
-  },
-  ...ensembleOptions,
-} as const
-
-const positionals = {
-  chain: required('The chain, such as c0'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const moveHeadCommand = command({
   command: 'move-head <chain>',
   describe: 'Make another member the head of a chain, which takes its writes',
-  positionals,
-  options,
+  positionals: { chain: required('The chain, such as c0') },
+  options: {
+    to: { ...required('The member that becomes the head'), requiresArg: true },
+    wait: flagOn('Wait until it is the head; --no-wait only gives the order'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 chain move-head c0 --to n2': 'after a rolling upgrade one server may be the head of every chain',
   },
@@ -42,27 +28,28 @@ export const moveHeadCommand = command({
     'The members before the new head leave the chain one at a time, and join again at the tail. Meanwhile one member less serves, so the chain needs three.',
     'Writes stop for a moment at each step. The manager does it, also if this command ends.',
   ].join(' '),
-  handler: async (args) => withEnsemble(args, (client) => moveHead(client, args), { endless: args.wait }),
+  handler: async (args) => {
+    const { chain, to, wait } = args
+    await withEnsemble({ ...args, endless: wait }, async (client) => {
+      const tree = await readClusterTree(client)
+      const { config } = chainNamed(tree, chain)
+      if (hasFixedMembers(tree.options.replication))
+        throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
+      if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
+      if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
+      const refusal = whyNotHead(config, asServerId(to))
+      if (refusal !== null) throw new Error(refusal)
+      await client.ensurePath(PATHS.orders)
+      await writeOrder(client, headOrderPath(chain), to)
+      if (!wait) return say(`${to} is to be the head of ${chain}`)
+      await waitFor(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
+      const { config: after } = chainNamed(await readClusterTree(client), chain)
+      if (after === null || headOf(after)?.server !== to)
+        throw new Error(`${to} could not become the head of ${chain}: the manager's log says why`)
+      say(`${chain}, epoch ${after.epoch}: ${membersText(after.members, after.joining)}`)
+    })
+  },
 })
-
-async function moveHead(client: CoordinatorClient, { chain, to, wait }: Arguments): Promise<void> {
-  const tree = await readClusterTree(client)
-  const { config } = chainNamed(tree, chain)
-  if (hasFixedMembers(tree.options.replication))
-    throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
-  if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
-  if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-  const refusal = whyNotHead(config, asServerId(to))
-  if (refusal !== null) throw new Error(refusal)
-  await client.ensurePath(PATHS.orders)
-  await writeOrder(client, headOrderPath(chain), to)
-  if (!wait) return say(`${to} is to be the head of ${chain}`)
-  await waitFor(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
-  const { config: after } = chainNamed(await readClusterTree(client), chain)
-  if (after === null || headOf(after)?.server !== to)
-    throw new Error(`${to} could not become the head of ${chain}: the manager's log says why`)
-  say(`${chain}, epoch ${after.epoch}: ${membersText(after.members, after.joining)}`)
-}
 
 /** Says how far the order is; null: it has ended. */
 function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {

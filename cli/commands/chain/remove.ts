@@ -18,26 +18,22 @@ export const removeCommand = command({
   examples: { '$0 chain remove c2 --wait': 'after `catenary slots move` has given its slots to others' },
   epilogue: '`catenary scale --chains` moves the slots, too. No later chain gets the name of a removed one.',
   handler: async (args) =>
-    withEnsemble(
-      args,
-      async (client) => {
-        const chain = asChainId(args.chain)
-        const tree = await readClusterTree(client)
-        if (tree.removed.includes(chain)) return say(`${chain} has been removed`)
-        const slots = chainNamed(tree, chain).config?.slots ?? []
-        if (slots.length > 0)
-          throw new Error(
-            `${chain} has slots ${rangesText(slots)}: give them to other chains first, with catenary slots move`,
-          )
-        checkSlotsMayMove(tree)
-        await changeCluster(client, (now) =>
-          isWanted(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
+    withEnsemble({ ...args, endless: args.wait }, async (client) => {
+      const chain = asChainId(args.chain)
+      const tree = await readClusterTree(client)
+      if (tree.removed.includes(chain)) return say(`${chain} has been removed`)
+      const slots = chainNamed(tree, chain).config?.slots ?? []
+      if (slots.length > 0)
+        throw new Error(
+          `${chain} has slots ${rangesText(slots)}: give them to other chains first, with catenary slots move`,
         )
-        if (!args.wait)
-          return say(`the manager will remove ${chain}; \`catenary chain list\` shows how far it is`)
-        await waitFor(client, chainsUnderWay, 'The manager goes on by itself')
-        say(`${chain} has been removed`)
-      },
-      { endless: args.wait },
-    ),
+      checkSlotsMayMove(tree)
+      await changeCluster(client, (now) =>
+        isWanted(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
+      )
+      if (!args.wait)
+        return say(`the manager will remove ${chain}; \`catenary chain list\` shows how far it is`)
+      await waitFor(client, chainsUnderWay, 'The manager goes on by itself')
+      say(`${chain} has been removed`)
+    }),
 })

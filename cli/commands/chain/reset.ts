@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline/promises'
-import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { resetChain } from '../../../coordinator/manager/reset.ts'
 import type { ResetOrder } from '../../../coordinator/manager/view.ts'
@@ -18,28 +17,15 @@ import { flag, required } from '../../option-kinds.ts'
 import { interrupted, note, say, table } from '../../output.ts'
 import { writeOrder } from '../../write-order.ts'
 
-const options = {
-  to: {
-    type: 'string',
-    demandOption: true,
-    requiresArg: true,
-    describe: 'The server whose data the chain will continue with',
-  },
-  yes: flag('Do not ask for confirmation'),
-  ...ensembleOptions,
-} as const
-
-const positionals = {
-  chain: required('The chain, such as c0'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const resetCommand = command({
   command: 'reset <chain>',
   describe: 'GIVE UP data: let a chain whose members are lost continue with the data of one server',
-  positionals,
-  options,
+  positionals: { chain: required('The chain, such as c0') },
+  options: {
+    to: { ...required('The server whose data the chain will continue with'), requiresArg: true },
+    yes: flag('Do not ask for confirmation'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 chain reset c0 --to n2': 'shows what every server holds of c0, then asks',
     '$0 chain reset c0 --to n2 --yes': 'for those who have looked already',
@@ -49,28 +35,30 @@ export const resetCommand = command({
     'for good, this command makes another server the only member, with whatever it holds. ACKNOWLEDGED WRITES MAY BE LOST.',
     'It is refused while a member of the chain lives. Try to start the old members first: they come back by themselves.',
   ].join(' '),
-  handler: async (args) => withEnsemble(args, (client) => reset(client, args), { endless: true }),
+  handler: async (args) => {
+    const { chain, to, yes } = args
+    await withEnsemble({ ...args, endless: true }, async (client) => {
+      const tree = await readClusterTree(client)
+      const znode = chainNamed(tree, chain)
+      const seed = tree.servers.get(to)
+      note(candidatesText(tree, znode))
+      if (seed === undefined)
+        throw new Error(`${to} is not registered (${knownServers(tree)}): start it first`)
+      const order: ResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
+      const outcome = foresee(tree, znode, order)
+      if ('refused' in outcome) throw new Error(outcome.refused)
+      note(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
+      if (!yes) await confirm(chain)
+      await writeOrder(client, resetPath(chain), JSON.stringify(order))
+      await untilTaken(client, chain)
+      const { config = null } = (await readChain(client, chain)) ?? {}
+      if (config === null || config.epoch < outcome.config.epoch || memberOf(config, order.server) === null) {
+        throw new Error(`the manager has refused: its log says why; ${chain} is as it was`)
+      }
+      say(`${chain}, epoch ${config.epoch}: ${membersText(config.members, config.joining)}`)
+    })
+  },
 })
-
-async function reset(client: CoordinatorClient, { chain, to, yes }: Arguments): Promise<void> {
-  const tree = await readClusterTree(client)
-  const znode = chainNamed(tree, chain)
-  const seed = tree.servers.get(to)
-  note(candidatesText(tree, znode))
-  if (seed === undefined) throw new Error(`${to} is not registered (${knownServers(tree)}): start it first`)
-  const order: ResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
-  const outcome = foresee(tree, znode, order)
-  if ('refused' in outcome) throw new Error(outcome.refused)
-  note(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
-  if (!yes) await confirm(chain)
-  await writeOrder(client, resetPath(chain), JSON.stringify(order))
-  await untilTaken(client, chain)
-  const { config = null } = (await readChain(client, chain)) ?? {}
-  if (config === null || config.epoch < outcome.config.epoch || memberOf(config, order.server) === null) {
-    throw new Error(`the manager has refused: its log says why; ${chain} is as it was`)
-  }
-  say(`${chain}, epoch ${config.epoch}: ${membersText(config.members, config.joining)}`)
-}
 
 /** Waits until the manager has deleted the order, which it does whether it obeys or refuses. */
 async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {

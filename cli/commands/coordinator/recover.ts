@@ -65,26 +65,22 @@ async function fromServers(args: Arguments): Promise<void> {
   if (args.id !== undefined || args.data !== undefined)
     throw new UsageError('--id and --data belong to --force-new-cluster')
   const storeArgs = { ...args, servers }
-  const { recovered, written } = await withEnsemble(
-    args,
-    async (client) => {
-      const old = await readOldTree(client)
-      const addresses = splitList(servers)
-      let heard = await hearServers(storeArgs, addresses)
-      const there = old.cluster?.options ?? null
-      const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
-      if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
-        throw new Error(
-          `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
-        )
-      if (!isTheirs) heard = await hearUnled(storeArgs, addresses)
-      const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
-      const kept = there === null || !isTheirs ? null : { options: there, configurations }
-      const newest = newestOf(heard, kept, args.force)
-      return { recovered: newest, written: await writeTree(client, old, newest) }
-    },
-    { endless: true },
-  )
+  const { recovered, written } = await withEnsemble({ ...args, endless: true }, async (client) => {
+    const old = await readOldTree(client)
+    const addresses = splitList(servers)
+    let heard = await hearServers(storeArgs, addresses)
+    const there = old.cluster?.options ?? null
+    const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
+    if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
+      throw new Error(
+        `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
+      )
+    if (!isTheirs) heard = await hearUnled(storeArgs, addresses)
+    const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
+    const kept = there === null || !isTheirs ? null : { options: there, configurations }
+    const newest = newestOf(heard, kept, args.force)
+    return { recovered: newest, written: await writeTree(client, old, newest) }
+  })
   if (args.json) return sayJson({ ...recovered, written: written.map(({ chain }) => chain) })
   const rows = recovered.configurations.map((config) => [
     config.chain,

@@ -7,8 +7,15 @@ import { command } from '../../command.ts'
 import { parseMembers } from '../../ensemble-members.ts'
 import { wholeWithin } from '../../numbers.ts'
 import { insecureOption, refuseOpenBind } from '../../open-binds.ts'
-import { number, numberOr, required, text, textOr } from '../../option-kinds.ts'
-import { clusterOption, clusterShapeOptions, logOption, splitList, transportOption } from '../../options.ts'
+import { flagOn, number, numberOr, required, text, textOr } from '../../option-kinds.ts'
+import {
+  clusterOption,
+  clusterShapeOf,
+  clusterShapeOptions,
+  logOption,
+  splitList,
+  transportOption,
+} from '../../options.ts'
 import { runUntilSignal } from '../../run.ts'
 import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../../secret-option.ts'
 import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
@@ -43,11 +50,7 @@ const options = {
   'super-digest': text(
     'ZooKeeper’s superDigest: user:digest of an administrator who may do everything [default: nobody]',
   ),
-  'extended-types': {
-    type: 'boolean',
-    default: true,
-    describe: 'ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes',
-  },
+  'extended-types': flagOn('ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes'),
   'container-check-interval': numberOr(
     60_000,
     'ZooKeeper’s znode.container.checkIntervalMs: interval for deleting unused containers and TTL znodes',
@@ -56,7 +59,7 @@ const options = {
     536_870_912,
     'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
   ),
-  manager: { type: 'boolean', default: true, describe: 'Take part in the election of the manager' },
+  manager: flagOn('Take part in the election of the manager'),
   ...clusterShapeOptions,
   ...clusterOption,
   ...transportOption,
@@ -99,15 +102,7 @@ export const runCoordinatorCommand = command({
         tls: tlsFilesOf(args),
         formerSecret: formerSecretOf(args),
         join: args.join === undefined ? null : splitList(args.join),
-        manager: args.manager
-          ? {
-              chainCount: args.chains,
-              replicationFactor: args.replicas,
-              replication: args.replication,
-              durability: args.durability,
-              sessionTimeoutMs: args['session-timeout'],
-            }
-          : null,
+        manager: args.manager ? clusterShapeOf(args) : null,
         logger,
       })
     })
@@ -118,15 +113,13 @@ const INT32_MAX = 0x7fffffff
 
 /** @throws {UsageError} the limits contradict each other. */
 function limitsOf(args: InferredOptionTypes<typeof options>): DoorSettings {
-  const tickMs = wholeWithin(args['tick-time'], '--tick-time', 1, INT32_MAX)
+  const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
+    wholeWithin(Number(args[name]), `--${name}`, min, max)
+  const tickMs = whole('tick-time')
   const { minMs, maxMs } = sessionBounds({
     zookeeperTickMs: tickMs,
-    ...(args['min-session-timeout'] !== undefined && {
-      minSessionTimeoutMs: wholeWithin(args['min-session-timeout'], '--min-session-timeout', 1, INT32_MAX),
-    }),
-    ...(args['max-session-timeout'] !== undefined && {
-      maxSessionTimeoutMs: wholeWithin(args['max-session-timeout'], '--max-session-timeout', 1, INT32_MAX),
-    }),
+    ...(args['min-session-timeout'] !== undefined && { minSessionTimeoutMs: whole('min-session-timeout') }),
+    ...(args['max-session-timeout'] !== undefined && { maxSessionTimeoutMs: whole('max-session-timeout') }),
   })
   if (minMs > maxMs)
     throw new Error(
@@ -147,22 +140,12 @@ function limitsOf(args: InferredOptionTypes<typeof options>): DoorSettings {
     zookeeperTickMs: tickMs,
     minSessionTimeoutMs: minMs,
     maxSessionTimeoutMs: maxMs,
-    maxClientConnections: wholeWithin(
-      args['max-client-connections'],
-      '--max-client-connections',
-      0,
-      INT32_MAX,
-    ),
-    packetBytesMax: wholeWithin(args['jute-max-buffer'], '--jute-max-buffer', 1024, PACKET_BYTES_MOST),
-    treeBytesMax: wholeWithin(args['max-tree-bytes'], '--max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
+    maxClientConnections: whole('max-client-connections', 0),
+    packetBytesMax: whole('jute-max-buffer', 1024, PACKET_BYTES_MOST),
+    treeBytesMax: whole('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),
     extendedTypesEnabled: args['extended-types'],
-    containerCheckMs: wholeWithin(
-      args['container-check-interval'],
-      '--container-check-interval',
-      1,
-      INT32_MAX,
-    ),
+    containerCheckMs: whole('container-check-interval'),
   }
 }

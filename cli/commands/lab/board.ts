@@ -11,7 +11,7 @@ export const boardCommand = command({
   options: { ...portOption, ...turnOption },
   examples: { '$0 lab board ./replica.py': 'step through the runs that fail, or make your own' },
   handler: ({ file, port, timeout }) =>
-    withStudentFile(async () => {
+    withStudentFile({}, async () => {
       const timeoutMs = toDuration(timeout, '--timeout')
       const { loadStudent } = await import('../../../learn/grade/load-student.ts')
       const { StudentBoard } = await import('../../../learn/grade/student-board.ts')

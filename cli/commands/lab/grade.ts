@@ -1,5 +1,4 @@
 import { writeFile } from 'node:fs/promises'
-import type { InferredOptionTypes } from 'yargs'
 import type { Verdict } from '../../../sim/checker/verdict.ts'
 import { toDuration } from '../../arguments.ts'
 import { command } from '../../command.ts'
@@ -7,47 +6,43 @@ import { flag, text } from '../../option-kinds.ts'
 import { note, say, sayJson } from '../../output.ts'
 import { filePositional, turnOption, withStudentFile } from './student.ts'
 
-const options = {
-  html: text('Write a page that shows the wrong answers of clients, if there are any'),
-  link: flag('Print a link to the page that shows the first failed run step by step'),
-  ...turnOption,
-  json: flag('Print JSON, for other programs'),
-} as const
-
 export const gradeCommand = command({
   command: 'grade <file>',
   describe: 'Grade a student’s replica (docs/labs) with many runs in a simulated network',
   positionals: filePositional,
-  options,
+  options: {
+    html: text('Write a page that shows the wrong answers of clients, if there are any'),
+    link: flag('Print a link to the page that shows the first failed run step by step'),
+    ...turnOption,
+    json: flag('Print JSON, for other programs'),
+  },
   examples: {
     '$0 lab grade ./my-replica.ts': 'every property with its points, and the shortest runs that fail',
     '$0 lab grade ./replica.py --json | jq .points': 'for a lecturer’s script',
   },
   epilogue: 'Ends with status 0: passed. 1: failed. 2: the file cannot be graded.',
-  handler: (args) => withStudentFile(() => gradeFile(args), args),
+  handler: ({ file, html, link, timeout, json }) =>
+    withStudentFile({ json }, async () => {
+      const { loadStudent } = await import('../../../learn/grade/load-student.ts')
+      const { gradeStudent, gradeText, stepLines, violatedIn } = await import('../../../learn/grade/grade.ts')
+      const student = await loadStudent(file, toDuration(timeout, '--timeout'))
+      const { grade, verdict } = await gradeStudent(student).finally(student.close)
+      if (json) sayJson(grade)
+      else say(gradeText(grade))
+      if (grade.passed) return
+      process.exitCode = 1
+      if (!json) note(`To go through the runs step by step: catenary lab board ${file}`)
+      const [first] = violatedIn(grade)
+      if (link && first !== undefined) {
+        const { encodeTrace } = await import('../../../learn/page/stage/trace.ts')
+        const failure = `This violates "${first.text}": ${first.detail}`
+        const trace = encodeTrace({ title: grade.title, failure, steps: first.steps.flatMap(stepLines) })
+        const print = json ? note : say
+        print(`\n${new URL('../../../page/index.html', import.meta.url)}#trace=${trace}`)
+      }
+      if (html !== undefined) await writeVerdict(html, verdict, grade.title)
+    }),
 })
-
-async function gradeFile(args: InferredOptionTypes<typeof options & typeof filePositional>): Promise<void> {
-  const { file, html, link, timeout, json } = args
-  const { loadStudent } = await import('../../../learn/grade/load-student.ts')
-  const { gradeStudent, gradeText, stepLines, violatedIn } = await import('../../../learn/grade/grade.ts')
-  const student = await loadStudent(file, toDuration(timeout, '--timeout'))
-  const { grade, verdict } = await gradeStudent(student).finally(student.close)
-  if (json) sayJson(grade)
-  else say(gradeText(grade))
-  if (grade.passed) return
-  process.exitCode = 1
-  if (!json) note(`To go through the runs step by step: catenary lab board ${file}`)
-  const [first] = violatedIn(grade)
-  if (link && first !== undefined) {
-    const { encodeTrace } = await import('../../../learn/page/stage/trace.ts')
-    const failure = `This violates "${first.text}": ${first.detail}`
-    const trace = encodeTrace({ title: grade.title, failure, steps: first.steps.flatMap(stepLines) })
-    const print = json ? note : say
-    print(`\n${new URL('../../../page/index.html', import.meta.url)}#trace=${trace}`)
-  }
-  if (html !== undefined) await writeVerdict(html, verdict, grade.title)
-}
 
 async function writeVerdict(path: string, verdict: Verdict | null, source: string): Promise<void> {
   if (verdict === null) return note('clients saw nothing wrong: no page was written')

@@ -11,7 +11,7 @@ export const filePositional = {
 export const turnOption = { timeout: textOr('10s', 'Time that a replica may take for one event') } as const
 
 /** Does work with a student's file. If the file cannot be used, it says why, and the exit status is 2. */
-export async function withStudentFile(work: () => Promise<void>, { json = false } = {}): Promise<void> {
+export async function withStudentFile({ json = false }, work: () => Promise<void>): Promise<void> {
   // The student's processes are ended when this one exits, but not when a signal kills it.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.once(signal, () => process.exit(128 + constants.signals[signal]))

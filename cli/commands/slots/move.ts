@@ -1,5 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
-import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { isWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { rangesText, rangesWithout, SLOT_COUNT, type SlotRange } from '../../../protocol/slots.ts'
@@ -13,46 +11,42 @@ import { flag, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
 
-const options = {
-  to: required('The chain that is to have the slots, such as c3'),
-  wait: flag('Wait until the chain has them'),
-  ...ensembleOptions,
-} as const
-
-const positionals = {
-  slots: required('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
-} as const
-
-type Arguments = InferredOptionTypes<typeof options & typeof positionals>
-
 export const moveCommand = command({
   command: 'move <slots>',
   describe: 'Move slots, and their keys, to another chain while the cluster serves',
-  positionals,
-  options,
+  positionals: {
+    slots: required('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
+  },
+  options: {
+    to: required('The chain that is to have the slots, such as c3'),
+    wait: flag('Wait until the chain has them'),
+    ...ensembleOptions,
+  },
   examples: {
     '$0 slots move 0-4095 --to c3': 'returns at once; the cluster does the rest',
     '$0 slots move 0-4095 --to c3 --wait': 'returns once c3 has them',
   },
   epilogue:
     'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. To take an order back, delete its znode. Requests for the slots stand still for a moment at the end.',
-  handler: async (args) => withEnsemble(args, (client) => move(client, args), { endless: args.wait }),
+  handler: async (args) => {
+    const { to, wait } = args
+    await withEnsemble({ ...args, endless: wait }, async (client) => {
+      const slots = rangesIn(args.slots)
+      const tree = await readClusterTree(client)
+      const known = tree.chains.map(({ chain }) => chain)
+      if (!known.includes(asChainId(to)))
+        throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
+      if (!isWanted(tree.options, asChainId(to)))
+        throw new Error(`${to} is being removed, and takes no slots`)
+      await client.ensurePath(PATHS.slotOrders)
+      await client.multi([slotOrderStep({ to: asChainId(to), slots })])
+      if (!wait)
+        return say(`slots ${rangesText(slots)} will move to ${to}; catenary slots list shows how far it is`)
+      await waitFor(client, (now) => missing(now, to, slots), 'the cluster goes on with the move')
+      say(`${to} has slots ${rangesText(slots)}`)
+    })
+  },
 })
-
-async function move(client: CoordinatorClient, { slots: text, to, wait }: Arguments): Promise<void> {
-  const slots = rangesIn(text)
-  const tree = await readClusterTree(client)
-  const known = tree.chains.map(({ chain }) => chain)
-  if (!known.includes(asChainId(to)))
-    throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
-  if (!isWanted(tree.options, asChainId(to))) throw new Error(`${to} is being removed, and takes no slots`)
-  await client.ensurePath(PATHS.slotOrders)
-  await client.multi([slotOrderStep({ to: asChainId(to), slots })])
-  if (!wait)
-    return say(`slots ${rangesText(slots)} will move to ${to}; catenary slots list shows how far it is`)
-  await waitFor(client, (now) => missing(now, to, slots), 'the cluster goes on with the move')
-  say(`${to} has slots ${rangesText(slots)}`)
-}
 
 /** Says what the chain still lacks; null: nothing. */
 function missing({ chains, notes }: ClusterTree, to: string, slots: readonly SlotRange[]): string | null {

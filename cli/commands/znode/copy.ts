@@ -27,21 +27,15 @@ export const copyZnodeCommand = command({
   ].join(' '),
   handler: async (args) => {
     const path = toPath(args.path)
-    const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth }
+    const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
     const progress = new Progress('copying', null)
     const copyAll = (from: CoordinatorClient) =>
-      withEnsemble(
-        args,
-        async (to) => {
-          const copy = new ZnodeCopy(from, to, (count) => progress.records(count))
-          await copy.all(path)
-          return copy
-        },
-        { endless: true },
-      )
-    const { ephemerals, leftOut } = await withEnsemble(other, copyAll, { endless: true }).finally(() =>
-      progress.stop(),
-    )
+      withEnsemble({ ...args, endless: true }, async (to) => {
+        const copy = new ZnodeCopy(from, to, (count) => progress.records(count))
+        await copy.all(path)
+        return copy
+      })
+    const { ephemerals, leftOut } = await withEnsemble(other, copyAll).finally(() => progress.stop())
     note(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
     complainOf(leftOut)
   },

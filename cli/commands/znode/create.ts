@@ -37,27 +37,22 @@ export const createZnodeCommand = command({
       // The cluster's secret only protects the cluster's own znodes.
       ...(args.acl !== undefined ? { acl: toAcl(args.acl) } : isInTree(path) ? {} : { acl: EVERYBODY }),
     }
-    const work = withEnsemble(
-      args,
-      async (client) => {
-        if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
-        const created = await client.create(path, args.data ?? null, {
-          ...{ sequential, ephemeral, container },
-          ...more,
+    return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
+      if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
+      const created = await client.create(path, args.data ?? null, {
+        ...{ sequential, ephemeral, container },
+        ...more,
+      })
+      if (args.json) sayJson({ path: created })
+      else say(created)
+      if (!ephemeral) return
+      note('It is there until Ctrl-C.')
+      const expired = new Promise<never>((_, reject) => {
+        client.onState((state) => {
+          if (state === 'expired') reject(new Error(`the session expired, and ${created} is gone`))
         })
-        if (args.json) sayJson({ path: created })
-        else say(created)
-        if (!ephemeral) return
-        note('It is there until Ctrl-C.')
-        const expired = new Promise<never>((_, reject) => {
-          client.onState((state) => {
-            if (state === 'expired') reject(new Error(`the session expired, and ${created} is gone`))
-          })
-        })
-        await Promise.race([interrupted(), expired])
-      },
-      { endless: ephemeral },
-    )
-    return work
+      })
+      await Promise.race([interrupted(), expired])
+    })
   },
 })

@@ -3,7 +3,7 @@ import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { toWhole, UsageError } from '../../arguments.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
-import { text } from '../../option-kinds.ts'
+import { flag, text } from '../../option-kinds.ts'
 import { say, sayJson } from '../../output.ts'
 import { pathPositional, toPath, znodeOptions } from '../../znodes.ts'
 import { descendants } from './ls.ts'
@@ -13,7 +13,7 @@ export const deleteZnodeCommand = command({
   describe: 'Delete a znode',
   positionals: pathPositional,
   options: {
-    recursive: { type: 'boolean', default: false, alias: 'R', describe: 'Also delete everything below it' },
+    recursive: { ...flag('Also delete everything below it'), alias: 'R' },
     version: text('Only if this is its dataVersion'),
     ...znodeOptions,
   },

@@ -2,7 +2,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
-import { textOr } from '../../option-kinds.ts'
+import { flag, textOr } from '../../option-kinds.ts'
 import { Lines } from '../../output.ts'
 import { childPath, freshen, localOption, toPath, znodeOptions } from '../../znodes.ts'
 
@@ -13,12 +13,7 @@ export const lsZnodeCommand = command({
     path: textOr('/', 'Path of the znode whose children to list'),
   },
   options: {
-    recursive: {
-      type: 'boolean',
-      default: false,
-      alias: 'R',
-      describe: 'Also list everything below, with full paths',
-    },
+    recursive: { ...flag('Also list everything below, with full paths'), alias: 'R' },
     ...localOption,
     ...znodeOptions,
   },

@@ -4,7 +4,7 @@ import { toWhole } from '../../arguments.ts'
 import { showLine } from '../../bytes.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
-import { textOr } from '../../option-kinds.ts'
+import { text, textOr } from '../../option-kinds.ts'
 import { Lines } from '../../output.ts'
 import { childPath, freshen, localOption, toPath, znodeJson, znodeOptions } from '../../znodes.ts'
 
@@ -15,12 +15,7 @@ export const treeZnodeCommand = command({
     path: textOr('/', 'Path of the znode to begin with'),
   },
   options: {
-    depth: {
-      type: 'string',
-      requiresArg: true,
-      describe: 'Number of levels to show',
-      defaultDescription: 'all',
-    },
+    depth: { ...text('Number of levels to show'), defaultDescription: 'all' },
     width: textOr('60', 'Characters of data to show of each; 0 shows none'),
     ...localOption,
     ...znodeOptions,

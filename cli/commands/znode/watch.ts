@@ -3,6 +3,7 @@ import { jsonBytes } from '../../../runtime/json-records.ts'
 import { showLine } from '../../bytes.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
+import { flag } from '../../option-kinds.ts'
 import { interrupted, note, say, sayJson } from '../../output.ts'
 import { pathPositional, toPath, znodeOptions } from '../../znodes.ts'
 
@@ -11,12 +12,7 @@ export const watchZnodeCommand = command({
   describe: 'Print what happens to a znode and its children, until Ctrl-C',
   positionals: pathPositional,
   options: {
-    recursive: {
-      type: 'boolean',
-      default: false,
-      alias: 'R',
-      describe: 'Also show changes below it, at any depth',
-    },
+    recursive: { ...flag('Also show changes below it, at any depth'), alias: 'R' },
     ...znodeOptions,
   },
   examples: {
@@ -29,7 +25,7 @@ export const watchZnodeCommand = command({
   handler: async (args) => {
     const path = toPath(args.path)
     const follow = args.recursive ? watchBelow : watch
-    return withEnsemble(args, (client) => follow(client, path, args.json), { endless: true })
+    return withEnsemble({ ...args, endless: true }, (client) => follow(client, path, args.json))
   },
 })
 
