@@ -1,4 +1,5 @@
 /** Reads what people write on a command line. */
+import { readFileSync } from 'node:fs'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { type ConsistencyOption, StoreError } from '../client/index.ts'
 import { MILLIS_MAX } from '../protocol/limits.ts'
@@ -50,4 +51,13 @@ export function toConsistency(text: string): ConsistencyOption {
   throw new UsageError(
     `--consistency ${JSON.stringify(text)}: use strong, eventual, age:MILLISECONDS or versions:COUNT`,
   )
+}
+
+/** Reads the file that an option names. */
+export function readOptionFile(option: string, path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    throw new UsageError(`${option} ${path} cannot be read: ${(error as Error).message}`)
+  }
 }

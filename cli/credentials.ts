@@ -1,9 +1,10 @@
 /** Logins of commands: as a user or, with the cluster's secret, as a process of the cluster. */
 
-import { readFileSync } from 'node:fs'
-import { UsageError } from './arguments.ts'
+import { basicAuthorization, memberAuthorization } from '../runtime/security/basic-authorization.ts'
+import { readOptionFile, UsageError } from './arguments.ts'
 import { text } from './option-kinds.ts'
-import { type SecretArguments, secretOption } from './secret-option.ts'
+import { type SecretArguments, secretOf, secretOption } from './secret-option.ts'
+import { type TlsArguments, tlsOf } from './tls-options.ts'
 
 export const credentialsOptions = {
   ...secretOption,
@@ -24,9 +25,22 @@ export function userOf(
   if (user === undefined && file === undefined) return null
   if (user === undefined || file === undefined)
     throw new UsageError('--user and --password-file belong together: give both, or neither')
-  try {
-    return { user, password: readFileSync(file, 'utf8').replace(/\r?\n$/, '') }
-  } catch (error) {
-    throw new UsageError(`--password-file ${file} cannot be read: ${(error as Error).message}`)
-  }
+  return { user, password: readOptionFile('--password-file', file).replace(/\r?\n$/, '') }
+}
+
+/** @returns the header `authorization` for http doors; null: there is no login. */
+export function authorizationOf(args: CredentialsArguments): string | null {
+  const user = userOf(args)
+  return user === null ? memberLogin(args) : basicAuthorization(user)
+}
+
+/** Says how a command reaches http doors as a process of the cluster. */
+export const memberAccessOf = (args: SecretArguments & TlsArguments) => ({
+  authorization: memberLogin(args),
+  tls: tlsOf(args),
+})
+
+function memberLogin(args: SecretArguments): string | null {
+  const secret = secretOf(args)
+  return secret === null ? null : memberAuthorization(secret)
 }

@@ -1,5 +1,7 @@
 /** Output of commands: data on standard output, everything else on standard error. */
+
 import { once } from 'node:events'
+import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import Table from 'cli-table3'
 
@@ -94,9 +96,25 @@ export function interrupted(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       process.once(signal, () => {
-        process.once(signal, () => process.exit(signal === 'SIGINT' ? 130 : 143))
+        process.once(signal, () => exitAfter(signal))
         resolve(signal)
       })
     }
   })
+}
+
+/** Exits with the status of a program that this signal has ended: 130 after Ctrl-C. */
+export const exitAfter = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal])
+
+/** Exit status of a long run that was asked to stop. */
+export const INTERRUPTED = 130
+
+/** Aborts at Ctrl-C, SIGTERM or SIGHUP, so that a long run can clean up. The next signal ends the process. */
+export function abortOnSignal(): AbortSignal {
+  const stopping = new AbortController()
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.on(signal, () =>
+      stopping.signal.aborted ? process.exit(INTERRUPTED) : stopping.abort(new Error('interrupted')),
+    )
+  return stopping.signal
 }

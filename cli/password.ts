@@ -2,9 +2,9 @@
  * Reads passwords from a file, standard input or the keyboard. Other users of the machine could see a command
  * line.
  */
-import { readFileSync } from 'node:fs'
+
 import { text } from 'node:stream/consumers'
-import { UsageError } from './arguments.ts'
+import { readOptionFile, UsageError } from './arguments.ts'
 
 export const passwordFileOption = {
   'password-file': {
@@ -26,7 +26,7 @@ export async function newPassword(options: {
   const password =
     file === null
       ? await askTwice(user)
-      : withoutLineEnd(file === '-' ? await text(process.stdin) : readFile(file))
+      : withoutLineEnd(file === '-' ? await text(process.stdin) : readOptionFile('--password-file', file))
   const what = file === null ? 'the password' : file === '-' ? 'standard input' : `--password-file ${file}`
   if (password === '') throw new UsageError(`${what} is empty: a password has at least one character`)
   if (/[\r\n]/.test(password)) throw new UsageError(`${what} has several lines: a password is one`)
@@ -36,14 +36,6 @@ export async function newPassword(options: {
 }
 
 const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
-
-function readFile(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    throw new UsageError(`--password-file ${path} cannot be read: ${(error as Error).message}`)
-  }
-}
 
 async function askTwice(user: string): Promise<string> {
   if (!process.stdin.isTTY)

@@ -1,20 +1,16 @@
 /** Asks the data servers what each slot stores, and how often it is asked for. */
+
 import { json } from 'node:stream/consumers'
 import { rangesHave } from '../protocol/slots.ts'
-import { memberAuthorization } from '../runtime/security/basic-authorization.ts'
 import { LOAD_SECONDS, type SlotSizes, zeroForEachSlot } from '../runtime/server/slot-usage.ts'
 import { askServer, sourcesOf } from './backup/take-backup.ts'
 import type { ClusterTree } from './cluster-tree.ts'
-import { secretOf } from './secret-option.ts'
-import { tlsOf } from './tls-options.ts'
+import { memberAccessOf } from './credentials.ts'
 
-type Access = Parameters<typeof secretOf>[0] & Parameters<typeof tlsOf>[0]
+type Access = Parameters<typeof memberAccessOf>[0]
 
-async function ask(args: Access, server: Parameters<typeof askServer>[0], path: string): Promise<unknown> {
-  const secret = secretOf(args)
-  const authorization = secret === null ? null : memberAuthorization(secret)
-  return json(await askServer(server, path, { authorization, tls: tlsOf(args) }))
-}
+const ask = async (args: Access, server: Parameters<typeof askServer>[0], path: string): Promise<unknown> =>
+  json(await askServer(server, path, memberAccessOf(args)))
 
 /** Lets one member of a chain read all of its data. @throws no member does it. */
 export async function sizesOfChain(args: Access, tree: ClusterTree, chain: string): Promise<SlotSizes> {

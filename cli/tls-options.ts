@@ -3,11 +3,10 @@
  * everybody.
  */
 
-import { readFileSync } from 'node:fs'
 import type { TlsFiles } from '../runtime/security/tls.ts'
 import { isMembersCertificate, MEMBER_UNIT } from '../transport/certificates.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
-import { UsageError } from './arguments.ts'
+import { readOptionFile, UsageError } from './arguments.ts'
 import { flag, text } from './option-kinds.ts'
 
 export const serverTlsOptions = {
@@ -55,11 +54,11 @@ export function tlsOf(args: TlsArguments): TlsOptions | null {
   const own =
     cert === undefined || key === undefined
       ? null
-      : { cert: read('--tls-cert', cert), key: read('--tls-key', key) }
+      : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
   // A member's certificate can replace the secret. The operator then only speaks with processes of the
   // cluster.
   const isOperators = own !== null && args['secret-file'] === undefined && isMembers('--tls-cert', own.cert)
-  return { ca: read('--tls-ca', ca), ...own, ...(isOperators && { unit: MEMBER_UNIT }) }
+  return { ca: readOptionFile('--tls-ca', ca), ...own, ...(isOperators && { unit: MEMBER_UNIT }) }
 }
 
 function checkPair({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
@@ -72,13 +71,5 @@ function isMembers(option: string, pem: string): boolean {
     return isMembersCertificate(pem)
   } catch (error) {
     throw new UsageError(`${option} holds no certificate: ${(error as Error).message}`)
-  }
-}
-
-function read(option: string, path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    throw new UsageError(`${option} ${path} cannot be read: ${(error as Error).message}`)
   }
 }

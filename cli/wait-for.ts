@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
-import { interrupted, note } from './output.ts'
+import { exitAfter, interrupted, note } from './output.ts'
 
 const LOOK_EVERY_MS = 250
 
@@ -17,7 +17,7 @@ export async function waitFor(
 ): Promise<void> {
   interrupted().then((signal) => {
     note(ifInterrupted)
-    process.exit(signal === 'SIGTERM' ? 143 : 130)
+    exitAfter(signal)
   })
   let told: string | null = null
   for (;;) {

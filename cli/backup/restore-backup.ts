@@ -1,6 +1,6 @@
 import { isReserved } from '../../protocol/collections.ts'
 import { decodeItems } from '../../runtime/backup/format.ts'
-import { Importer, OUTSTANDING_BYTES_MAX, type Store } from '../records/importer.ts'
+import { Importer, type Store } from '../records/importer.ts'
 import type { Progress } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'
 import { readBackup } from './backup-file.ts'
@@ -25,11 +25,7 @@ export async function restoreBackup(
   options: { readonly outstandingMax: number; readonly progress?: Progress },
 ): Promise<Restored> {
   const { outstandingMax, progress } = options
-  const importer = new Importer(store, {
-    outstandingMax,
-    outstandingBytesMax: OUTSTANDING_BYTES_MAX,
-    unit: 'record',
-  })
+  const importer = new Importer(store, { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
   const put = async (made: readonly ImportRecord[]) => {
     for (const record of made) await importer.put(++records, record)

@@ -46,18 +46,15 @@ async function exportAll(
   const target = file === '-' ? null : await openTarget(file, overwrite)
   const lines = new Lines(target ?? process.stdout)
   const progress = new Progress('exporting', null)
-  let count = 0
-  const restoreTerminal = () => progress.stop()
-  process.once('exit', restoreTerminal)
   const onSignal = () => {
-    note(`\n${file === '-' ? 'the output' : file} is incomplete: interrupted after ${count} records`)
+    note(`\n${file === '-' ? 'the output' : file} is incomplete: interrupted after ${progress.count} records`)
     process.exit(130)
   }
   process.once('SIGINT', onSignal)
   try {
     for await (const item of client.scan({ prefix })) {
       for await (const record of recordsOf(client, item)) await lines.line(recordLine(record))
-      progress.records(++count)
+      progress.addRecords(1)
     }
     await lines.flush()
     if (target !== null) {
@@ -66,12 +63,14 @@ async function exportAll(
     }
   } catch (error) {
     const where = target === null ? 'the output' : file
-    throw new Error(`${(error as Error).message}\n${where} is incomplete: it ends after ${count} records`, {
-      cause: error,
-    })
+    throw new Error(
+      `${(error as Error).message}\n${where} is incomplete: it ends after ${progress.count} records`,
+      {
+        cause: error,
+      },
+    )
   } finally {
     progress.stop()
-    process.off('exit', restoreTerminal)
     process.off('SIGINT', onSignal)
   }
   note(`exported ${progress.summary}`)

@@ -7,8 +7,8 @@ import { isRdb } from '../move/rdb-file.ts'
 import type { Source } from '../move/source.ts'
 import { flag, required, textOr } from '../option-kinds.ts'
 import { outstandingOption } from '../options.ts'
-import { interrupted, note } from '../output.ts'
-import { Importer, OUTSTANDING_BYTES_MAX } from '../records/importer.ts'
+import { exitAfter, interrupted, note } from '../output.ts'
+import { Importer } from '../records/importer.ts'
 import { linesOf, type NumberedLine } from '../records/ndjson.ts'
 import { Progress } from '../records/progress.ts'
 import { type ImportRecord, parseRecord, RECORD_BYTES_MAX } from '../records/record.ts'
@@ -96,7 +96,7 @@ function openInput(file: string): Input {
 async function importAll(client: Client, run: Run): Promise<void> {
   const { source, outstandingMax } = run
   const progress = new Progress('importing', source.bytes)
-  const importer = new Importer(client, { outstandingMax, outstandingBytesMax: OUTSTANDING_BYTES_MAX })
+  const importer = new Importer(client, { outstandingMax })
   let signal: NodeJS.Signals | null = null
   interrupted().then((received) => {
     signal = received
@@ -120,7 +120,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
   if (problem !== null) throw new Error(`${problem}\n${goOn}`)
   if (signal === null) return
   note(goOn)
-  process.exit(signal === 'SIGTERM' ? 143 : 130)
+  exitAfter(signal)
 }
 
 /** Begins a put for each line, until a put fails. @returns the number of bad lines that were left out. */

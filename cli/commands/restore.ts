@@ -87,8 +87,6 @@ async function restore(
       )
   }
   const progress = new Progress('restoring', statSync(file).size)
-  const restoreTerminal = () => progress.stop()
-  process.once('exit', restoreTerminal)
   try {
     const { stored, expired } = await restoreBackup(file, client, { outstandingMax, progress })
     progress.stop()
@@ -100,6 +98,5 @@ async function restore(
     )
   } finally {
     progress.stop()
-    process.off('exit', restoreTerminal)
   }
 }

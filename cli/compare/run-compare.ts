@@ -1,4 +1,5 @@
 /** `catenary compare` for people: a plan, progress, a table, a report and an exit status. */
+
 import { setMaxListeners } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -17,7 +18,7 @@ import { ResultsStore, readResults } from '../../compare/store-results.ts'
 import { headlineTables, problemLines } from '../../compare/table.ts'
 import { runnerTools } from '../../compare/tools.ts'
 import { UsageError } from '../arguments.ts'
-import { say, table } from '../output.ts'
+import { abortOnSignal, INTERRUPTED, say, table } from '../output.ts'
 
 interface CompareOptions {
   readonly plan: PlanOptions
@@ -29,7 +30,6 @@ interface CompareOptions {
   readonly command: string
 }
 
-const INTERRUPTED = 130
 const RESULTS = 'results.json'
 
 /** Runs a comparison. @returns the exit status. */
@@ -93,11 +93,11 @@ async function carryOut(run: {
 }): Promise<number> {
   const { plan, present, store, out, data, asked } = run
   say(`results and report: ${out} (kept after each point; Ctrl-C stops cleanly, --resume goes on)`)
-  const stopping = stopOnSignal()
+  const signal = abortOnSignal()
+  setMaxListeners(0, signal) // each load process listens to it, and there are hundreds
   const progress = new ProgressBar({ ...present, rounds: plan.rounds })
   try {
     const tools = runnerTools(data)
-    const { signal } = stopping
     const outcome = await runPlan({ plan, systems: ALL_SYSTEMS, store, tools, progress, signal })
     progress.end()
     if (asked.paper && outcome === 'done') await addFigures(store, asked.plan.quick, signal)
@@ -106,7 +106,7 @@ async function carryOut(run: {
     progress.end()
     rmSync(data, { recursive: true, force: true, maxRetries: 10 })
   }
-  return finish(store, out, stopping.signal.aborted)
+  return finish(store, out, signal.aborted)
 }
 
 const ownCommit = () => commitOf(fileURLToPath(new URL('../..', import.meta.url)))
@@ -148,17 +148,6 @@ function refuseUnknown(systems: readonly string[] | null): void {
       throw new UsageError(
         `--systems: ${JSON.stringify(id)} is none of ${ALL_SYSTEMS.map((system) => system.id).join(', ')}`,
       )
-}
-
-function stopOnSignal(): AbortController {
-  const stopping = new AbortController()
-  setMaxListeners(0, stopping.signal) // each load process listens to it, and there are hundreds
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.on(signal, () => {
-      if (stopping.signal.aborted) process.exit(INTERRUPTED) // asked twice
-      stopping.abort(new Error('interrupted'))
-    })
-  return stopping
 }
 
 /** Adds the papers' figures, first with the costs of the papers' machines, then with costs measured here. */

@@ -23,16 +23,15 @@ const TTL_BITS = 40n
 export class ZnodeCopy {
   readonly #from: CoordinatorClient
   readonly #to: CoordinatorClient
-  readonly #onCopied: (count: number) => void
+  readonly #onCopied: () => void
   /** Number of children that were ever created, by parent. It names the next sequential one. */
   readonly #creates = new Map<string, number>()
-  copied = 0
   ephemerals = 0
   /** Paths and reasons of what could not be copied. */
   readonly leftOut: string[] = []
 
-  /** @param onCopied - called with the number of znodes that are copied. */
-  constructor(from: CoordinatorClient, to: CoordinatorClient, onCopied: (count: number) => void) {
+  /** @param onCopied - called for each znode that is copied. */
+  constructor(from: CoordinatorClient, to: CoordinatorClient, onCopied: () => void) {
     this.#from = from
     this.#to = to
     this.#onCopied = onCopied
@@ -68,7 +67,7 @@ export class ZnodeCopy {
       if (path !== '/') {
         await this.#write(path, data, { ...kind, acl })
         if (createsOf(stat) > 0) this.#creates.set(path, createsOf(stat))
-        this.#onCopied(++this.copied)
+        this.#onCopied()
       }
       return names.map((name) => childPath(path, name)).filter((child) => !OWN.includes(child))
     } catch (error) {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import { interrupted, note } from '../output.ts'
-import { Importer, OUTSTANDING_BYTES_MAX } from '../records/importer.ts'
+import { exitAfter, interrupted, note } from '../output.ts'
+import { Importer } from '../records/importer.ts'
 import { Progress } from '../records/progress.ts'
 import { complainOf, listed } from './left-out.ts'
 import { checkRdb, RdbFile } from './rdb-file.ts'
@@ -29,8 +29,7 @@ export async function importRdb(client: Client, options: Options): Promise<void>
   await checkRdb(name)
   const file = new RdbFile(name)
   const records = new RdbRecords(file, database)
-  const limits = { outstandingMax, outstandingBytesMax: OUTSTANDING_BYTES_MAX, unit: 'key' }
-  const importer = new Importer(client, limits)
+  const importer = new Importer(client, { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
   void interrupted().then((received) => {
     signal = received
@@ -67,5 +66,5 @@ export async function importRdb(client: Client, options: Options): Promise<void>
   const goOn = `All keys before number ${storedBelow} are stored; go on with --from-line ${storedBelow}`
   if (problem !== null) throw new Error(`${name}: ${problem}\n${goOn}`)
   note(goOn)
-  process.exit(signal === 'SIGTERM' ? 143 : 130)
+  if (signal !== null) exitAfter(signal)
 }

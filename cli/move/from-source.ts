@@ -1,7 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
 import { quoted } from '../bytes.ts'
 import { interrupted, note } from '../output.ts'
-import { Importer, OUTSTANDING_BYTES_MAX } from '../records/importer.ts'
+import { Importer } from '../records/importer.ts'
 import { Progress } from '../records/progress.ts'
 import { eachOf } from './each-of.ts'
 import { complainOf } from './left-out.ts'
@@ -41,14 +42,12 @@ class Copy {
   /** Why a key has no place here, by the key. */
   readonly #refused = new Map<string, string>()
   #records = 0
-  #keys = 0
 
   constructor(client: Client, source: Source, outstandingMax: number) {
-    const limits = { outstandingMax, outstandingBytesMax: OUTSTANDING_BYTES_MAX, unit: 'record' }
     this.#client = client
     this.#source = source
     this.#outstandingMax = outstandingMax
-    this.#importer = new Importer(client, limits)
+    this.#importer = new Importer(client, { outstandingMax, unit: 'record' })
   }
 
   /** Copies every key, several at a time. */
@@ -57,7 +56,7 @@ class Copy {
     const copy = async (key: Buffer) => {
       await this.#copy(key)
       progress.addBytes(1) // the total is the number of keys
-      progress.records(++this.#keys)
+      progress.addRecords(1)
     }
     try {
       await eachOf(this.#source.keys(), Math.min(this.#outstandingMax, 64), copy)
@@ -82,7 +81,7 @@ class Copy {
       if (key === undefined) {
         if (copied > 0) note(`${copied} changes copied; none is left`)
         copied = 0
-        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+        await sleep(PAUSE_MS)
         continue
       }
       changed.delete(key)

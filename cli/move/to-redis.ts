@@ -19,10 +19,9 @@ export async function exportToRedis(
   const redis = await connectRedis(url)
   const progress = new Progress('exporting', null)
   const items = client.scan({ prefix })[Symbol.asyncIterator]()
-  let count = 0
   const copy = async (item: ScanItem) => {
     for await (const record of recordsOf(client, item)) await write(redis, record)
-    progress.records(++count)
+    progress.addRecords(1)
   }
   try {
     await eachOf(items, OUTSTANDING, copy)

@@ -10,8 +10,8 @@ import type { ImportRecord, MembersRecord } from './record.ts'
 interface ImportLimits {
   /** Number of records that may wait for an answer. */
   readonly outstandingMax: number
-  /** Size of their keys and values, below the client's limit. */
-  readonly outstandingBytesMax: number
+  /** Size of their keys and values, below the client's limit. Default: 16 MiB. */
+  readonly outstandingBytesMax?: number
   /** The word for one record in messages. Default: line. */
   readonly unit?: string
 }
@@ -19,7 +19,7 @@ interface ImportLimits {
 /** The part of a client that an importer uses. */
 export type Store = Pick<Client, 'put' | 'transaction' | 'chainOf' | 'hash' | 'expire' | 'script'>
 
-export const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
+const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 
 /** Most small values of one chain that share a transaction, which is cheaper than a put for each. */
 const GROUP_MAX = 256
@@ -98,7 +98,7 @@ export class Importer {
   }
 
   #isFull(bytes: number): boolean {
-    const { outstandingMax, outstandingBytesMax } = this.#limits
+    const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#limits
     if (this.#keys.size === 0) return false
     return this.#keys.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
   }

@@ -26,6 +26,7 @@ export class Progress {
       cliProgress.Presets.shades_classic,
     )
     this.#bar.start(Math.max(total ?? 1, 1), 0, { count: 0, rate: 0 })
+    process.once('exit', this.stop)
   }
 
   get count(): number {
@@ -36,6 +37,10 @@ export class Progress {
     this.#bytes += count
   }
 
+  addRecords(count: number): void {
+    this.records(this.#count + count)
+  }
+
   records(count: number): void {
     this.#count = count
     const now = performance.now()
@@ -44,8 +49,9 @@ export class Progress {
     this.#show()
   }
 
-  /** Ends the progress bar, and shows the cursor again. */
-  stop(): void {
+  /** Ends the progress bar, and shows the cursor again. This also happens when the process exits. */
+  readonly stop = (): void => {
+    process.off('exit', this.stop)
     this.#show()
     this.#bar.stop()
   }

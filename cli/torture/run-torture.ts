@@ -1,4 +1,5 @@
 /** `catenary torture` for people: progress, a table, a verdict and an exit status. */
+
 import { clearLine, cursorTo } from 'node:readline'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import { doubtfulIn } from '../../sim/torture/judge.ts'
@@ -10,33 +11,27 @@ import {
   torture,
 } from '../../sim/torture/torture.ts'
 import { UsageError } from '../arguments.ts'
+import { abortOnSignal, INTERRUPTED } from '../output.ts'
 
-const INTERRUPTED = 130
 const UNKNOWN = 3
 /** Time between progress lines if the output is not a terminal. */
 const QUIET_PROGRESS_MS = 10_000
 
 /** @returns the exit status. */
 export async function runTorture(options: TortureOptions): Promise<number> {
-  const stopping = new AbortController()
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-    process.on(signal, () => {
-      if (stopping.signal.aborted) process.exit(INTERRUPTED) // the second signal
-      stopping.abort()
-    })
-  }
+  const signal = abortOnSignal()
   const screen = new Screen()
   try {
     const result = await torture(options, {
       say: (text) => screen.say(text),
       progress: (text) => screen.progress(text),
-      signal: stopping.signal,
+      signal,
     })
     screen.clear()
     return report(result, options)
   } catch (error) {
     screen.clear()
-    if (stopping.signal.aborted) {
+    if (signal.aborted) {
       screen.say('stopped; every process has ended')
       return INTERRUPTED
     }

@@ -1,22 +1,22 @@
 import type { InferredOptionTypes } from 'yargs'
 import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { memberAuthorization } from '../../../runtime/security/basic-authorization.ts'
 import { keysIn, targetOf } from '../../backup/backup-file.ts'
 import { clusterOfServers } from '../../backup/cluster-of-servers.ts'
 import { readZnodes, type SavedTree } from '../../backup/saved-znodes.ts'
 import { type BackedUp, type TakenBackup, takeBackup } from '../../backup/take-backup.ts'
 import { readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
+import { memberAccessOf } from '../../credentials.ts'
 import { withEnsemble } from '../../ensemble.ts'
 import { lookAtMembers } from '../../look-at-members.ts'
 import { required, text } from '../../option-kinds.ts'
 import { clusterOption, splitList, transportOption } from '../../options.ts'
-import { interrupted, note, say, sayJson, table } from '../../output.ts'
+import { exitAfter, interrupted, note, say, sayJson } from '../../output.ts'
 import { Progress } from '../../records/progress.ts'
-import { secretOf } from '../../secret-option.ts'
 import { tlsOf } from '../../tls-options.ts'
 import { znodeOptions } from '../../znodes.ts'
+import { chainsTable } from './verify.ts'
 
 const options = {
   servers: text(
@@ -90,34 +90,22 @@ async function take(
   look: () => Promise<BackedUp>,
   znodes: SavedTree | null,
 ): Promise<TakenBackup> {
-  const secret = secretOf(args)
+  const access = memberAccessOf(args)
   const progress = new Progress('copying', null)
-  const restoreTerminal = () => progress.stop()
-  process.once('exit', restoreTerminal)
   // The incomplete file is removed when the process ends.
-  interrupted().then((signal) => process.exit(signal === 'SIGTERM' ? 143 : 130))
-  try {
-    let count = 0
-    return await takeBackup(targetOf(args.path, new Date()), look, {
-      ...{ authorization: secret === null ? null : memberAuthorization(secret), tls: tlsOf(args), znodes },
-      told: {
-        onKeys: (keys) => {
-          count += keys
-          progress.records(count)
-        },
-        onTrouble: (text) => note(`catenary: ${text}; trying again`),
-      },
-    })
-  } finally {
-    progress.stop()
-    process.off('exit', restoreTerminal)
-  }
+  interrupted().then(exitAfter)
+  return takeBackup(targetOf(args.path, new Date()), look, {
+    ...{ ...access, znodes },
+    told: {
+      onKeys: (count) => progress.addRecords(count),
+      onTrouble: (text) => note(`catenary: ${text}; trying again`),
+    },
+  }).finally(progress.stop)
 }
 
 function show({ json }: Arguments, taken: TakenBackup): void {
   if (json) return sayJson(taken)
-  const rows = taken.chains.map(({ chain, server, epoch, seq, keys }) => [chain, server, epoch, seq, keys])
-  say(table(['chain', 'copied from', 'epoch', 'seq', 'keys'], rows))
+  say(chainsTable(taken.chains))
   say(
     `${taken.path}: ${keysIn(taken.chains)} keys, ${taken.znodes} znodes, ${taken.bytes} bytes, sha256 ${taken.end.sha256}`,
   )

@@ -20,8 +20,7 @@ export const verifyBackupCommand = command({
     const summary = await checkedBackup(file)
     if (json) return sayJson({ file, ...summary })
     const { head, chains, end, bytes } = summary
-    const rows = chains.map(({ chain, server, epoch, seq, keys }) => [chain, server, epoch, seq, keys])
-    say(table(['chain', 'copied from', 'epoch', 'seq', 'keys'], rows))
+    say(chainsTable(chains))
     say(
       `${file} is whole: begun ${head.begunAt}, ${keysIn(chains)} keys, ${bytes} bytes, sha256 ${end.sha256}`,
     )
@@ -31,16 +30,14 @@ export const verifyBackupCommand = command({
 /** Reads a whole backup and shows the progress. @throws it is damaged. */
 export async function checkedBackup(file: string): Promise<BackupSummary> {
   const progress = new Progress('checking', statSync(file).size)
-  let keys = 0
-  try {
-    return await readBackup(file, {
-      onBytes: (count) => progress.addBytes(count),
-      onKeys: (count) => {
-        keys += count
-        progress.records(keys)
-      },
-    })
-  } finally {
-    progress.stop()
-  }
+  return readBackup(file, {
+    onBytes: (count) => progress.addBytes(count),
+    onKeys: (count) => progress.addRecords(count),
+  }).finally(progress.stop)
 }
+
+export const chainsTable = (chains: BackupSummary['chains']): string =>
+  table(
+    ['chain', 'copied from', 'epoch', 'seq', 'keys'],
+    chains.map(({ chain, server, epoch, seq, keys }) => [chain, server, epoch, seq, keys]),
+  )

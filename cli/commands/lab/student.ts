@@ -1,8 +1,8 @@
 /** The options and the handling of errors that `lab grade` and `lab board` share. */
-import { constants } from 'node:os'
+
 import { NotGradable } from '../../../learn/grade/contract.ts'
 import { required, textOr } from '../../option-kinds.ts'
-import { note, sayJson } from '../../output.ts'
+import { exitAfter, note, sayJson } from '../../output.ts'
 
 export const filePositional = {
   file: required('The student’s file: .ts, .js, .py, .go, or any executable program'),
@@ -13,8 +13,7 @@ export const turnOption = { timeout: textOr('10s', 'Time that a replica may take
 /** Does work with a student's file. If the file cannot be used, it says why, and the exit status is 2. */
 export async function withStudentFile({ json = false }, work: () => Promise<void>): Promise<void> {
   // The student's processes are ended when this one exits, but not when a signal kills it.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.once(signal, () => process.exit(128 + constants.signals[signal]))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, exitAfter)
   try {
     await work()
   } catch (error) {

@@ -1,4 +1,3 @@
-import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
 import { ZnodeCopy } from '../../move/copy-znodes.ts'
@@ -29,13 +28,13 @@ export const copyZnodeCommand = command({
     const path = toPath(args.path)
     const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
     const progress = new Progress('copying', null)
-    const copyAll = (from: CoordinatorClient) =>
+    const { ephemerals, leftOut } = await withEnsemble(other, (from) =>
       withEnsemble({ ...args, endless: true }, async (to) => {
-        const copy = new ZnodeCopy(from, to, (count) => progress.records(count))
+        const copy = new ZnodeCopy(from, to, () => progress.addRecords(1))
         await copy.all(path)
         return copy
-      })
-    const { ephemerals, leftOut } = await withEnsemble(other, copyAll).finally(() => progress.stop())
+      }),
+    ).finally(progress.stop)
     note(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
     complainOf(leftOut)
   },
