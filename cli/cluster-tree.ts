@@ -1,6 +1,6 @@
 /** Reads everything that the coordinators know about the cluster. */
+
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
-import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import type { ChainNote, Orders, SlotOrder } from '../coordinator/manager/view.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { type ClusterOptions, membersWanted, type ServerRegistration } from '../protocol/cluster.ts'
@@ -17,6 +17,7 @@ import {
 } from '../runtime/cluster-znodes.ts'
 import { type ChainZnode, readChain } from '../runtime/manager/chain-znode.ts'
 import { byNumber, membersText } from './cluster-status.ts'
+import { unlessAbsent } from './znodes.ts'
 
 export interface ClusterTree {
   readonly options: ClusterOptions
@@ -33,13 +34,10 @@ export interface ClusterTree {
   readonly notes: readonly ChainNote[]
 }
 
-const decode = (data: Uint8Array) => new TextDecoder().decode(data)
-
 /** @throws there is no cluster. */
 export async function readClusterTree(client: CoordinatorClient): Promise<ClusterTree> {
   await client.sync(PATHS.chains)
-  const cluster = await dataOf(client, PATHS.cluster)
-  const options = cluster === null ? null : clusterOptionsFromJson(decode(cluster.data))
+  const options = clusterOptionsFromJson((await textAt(client, PATHS.cluster)) ?? '')
   if (options === null) {
     throw new Error(
       `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
@@ -47,24 +45,22 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
   }
   // Orders are read first: when one is gone, the chains show what it has done.
   const slotOrders = await readSlotOrders(client)
-  const names = [...(await childrenOf(client, PATHS.chains))].sort(byNumber)
+  const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
   const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
     (chain) => chain !== null,
   )
-  const ids = await childrenOf(client, PATHS.servers)
   const servers = new Map<string, ServerRegistration>()
-  for (const id of [...ids].sort(byNumber)) {
-    const znode = await dataOf(client, serverPath(id))
-    const registration = znode === null ? null : registrationFromJson(decode(znode.data))
+  for (const id of (await childrenOf(client, PATHS.servers)).sort(byNumber)) {
+    const registration = registrationFromJson((await textAt(client, serverPath(id))) ?? '')
     if (registration !== null) servers.set(id, registration)
   }
-  const drains = [...(await childrenOf(client, PATHS.drain))].sort(byNumber)
+  const drains = (await childrenOf(client, PATHS.drain)).sort(byNumber)
   const orders = new Map<string, string>()
   for (const name of await childrenOf(client, PATHS.orders)) {
-    const order = await dataOf(client, `${PATHS.orders}/${name}`)
-    if (order !== null) orders.set(name, decode(order.data))
+    const order = await textAt(client, `${PATHS.orders}/${name}`)
+    if (order !== null) orders.set(name, order)
   }
-  const notes = await dataOf(client, PATHS.notes)
+  const notes = await textAt(client, PATHS.notes)
   return {
     options,
     chains: chains.filter(({ config }) => !config?.removed),
@@ -73,33 +69,24 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
     servers,
     drains,
     orders: ordersFromData(orders),
-    notes: notes === null ? [] : notesFromJson(decode(notes.data)),
+    notes: notes === null ? [] : notesFromJson(notes),
   }
 }
 
 async function readSlotOrders(client: CoordinatorClient): Promise<SlotOrder[]> {
-  const names = [...(await childrenOf(client, PATHS.slotOrders))].sort()
-  const znodes = await Promise.all(names.map((name) => dataOf(client, slotOrderPath(name))))
-  return names.flatMap((name, i) => (znodes[i] && slotOrderFromJson(name, decode(znodes[i].data))) ?? [])
+  const names = (await childrenOf(client, PATHS.slotOrders)).sort()
+  const texts = await Promise.all(names.map((name) => textAt(client, slotOrderPath(name))))
+  return names.flatMap((name, i) => slotOrderFromJson(name, texts[i] ?? '') ?? [])
 }
 
-async function dataOf(client: CoordinatorClient, path: string) {
-  try {
-    return await client.getData(path)
-  } catch (error) {
-    if (isCoordinatorError(error, 'NO_NODE')) return null
-    throw error
-  }
+async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
+  const znode = await unlessAbsent(client.getData(path))
+  return znode === null ? null : new TextDecoder().decode(znode.data)
 }
 
-async function childrenOf(client: CoordinatorClient, path: string): Promise<readonly string[]> {
-  try {
-    return await client.getChildren(path)
-  } catch (error) {
-    if (isCoordinatorError(error, 'NO_NODE')) return []
-    throw error
-  }
-}
+const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
+  ...((await unlessAbsent(client.getChildren(path))) ?? []),
+]
 
 /** Chains that a server belongs to or is joining. */
 export const chainsWith = ({ chains }: ClusterTree, server: string): ChainConfig[] =>

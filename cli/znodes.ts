@@ -1,9 +1,11 @@
-/** Shows znodes. */
+/** Reads, walks and shows znodes, for all commands that work on them. */
 
+import type { MultiStep } from '../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../client/coordinator/client.ts'
-import type { Stat } from '../protocol/zookeeper/records.ts'
+import { isCoordinatorError } from '../client/coordinator/errors.ts'
+import type { Acl, Stat } from '../protocol/zookeeper/records.ts'
 import { jsonBytes } from '../runtime/json-records.ts'
-import { UsageError } from './arguments.ts'
+import { toWhole, UsageError } from './arguments.ts'
 import { ensembleOptions } from './ensemble.ts'
 import { flag, required } from './option-kinds.ts'
 import { jsonOption } from './store.ts'
@@ -75,3 +77,49 @@ export const znodeJson = (path: string, { data, stat }: Znode) => ({
   ...jsonBytes('data', data),
   stat: statJson(stat),
 })
+
+/** Reads the option `--version`; -1 means any version. */
+export const toVersion = (text: string | undefined): number =>
+  text === undefined ? -1 : toWhole(text, '--version', 0)
+
+/** Waits for a request. @returns null if its znode does not exist. */
+export const unlessAbsent = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
+  request.catch((error) => {
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  })
+
+/** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
+export async function* descendants(
+  client: CoordinatorClient,
+  path: string,
+): AsyncGenerator<string, void, void> {
+  for (const name of [...(await client.getChildren(path))].sort()) {
+    const child = childPath(path, name)
+    yield child
+    try {
+      yield* descendants(client, child)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    }
+  }
+}
+
+/** Number of children that were ever created, which names the next sequential one. */
+export const createsOf = ({ cversion, numChildren }: Stat): number => Math.ceil((cversion + numChildren) / 2)
+
+const CREATES_AT_ONCE = 500
+
+/** Creates and deletes a child so many times, which advances the number of the next sequential one. */
+export async function skipNumbers(client: CoordinatorClient, child: string, count: number): Promise<void> {
+  const pair: readonly MultiStep[] = [
+    { type: 'create', path: child, data: null },
+    { type: 'delete', path: child },
+  ]
+  for (let left = count; left > 0; left -= CREATES_AT_ONCE)
+    await client.multi(Array.from({ length: Math.min(left, CREATES_AT_ONCE) }, () => pair).flat())
+}
+
+/** ZooKeeper hides the digests in an access list from users who may not change it. */
+export const isHidden = (acl: readonly Acl[]): boolean =>
+  acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

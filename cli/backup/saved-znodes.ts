@@ -1,10 +1,10 @@
 /** The coordinators' znodes in a backup: all that outlive a process, each as it was when it was read. */
+
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import type { Stat } from '../../protocol/zookeeper/records.ts'
 import { ITEMS_BYTES, type SavedZnode } from '../../runtime/backup/format.ts'
 import { isInTree, PATHS } from '../../runtime/cluster-znodes.ts'
-import { descendants } from '../commands/znode/ls.ts'
+import { childPath, createsOf, descendants, isHidden, skipNumbers } from '../znodes.ts'
 
 /** Number of znodes that are read at a time. */
 const READ_AT_ONCE = 100
@@ -48,8 +48,7 @@ export async function readZnodes(client: CoordinatorClient): Promise<SavedTree> 
 async function readZnode(client: CoordinatorClient, path: string): Promise<SavedZnode | string | null> {
   try {
     const [{ data, stat }, { acl }] = await Promise.all([client.getData(path), client.getAcl(path)])
-    // ZooKeeper hides the digests in an access list from users who may not change it.
-    if (acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))) return path
+    if (isHidden(acl)) return path
     if (stat.ephemeralOwner !== 0n) return null
     return {
       ...{ path, acl, version: stat.version, creates: createsOf(stat) },
@@ -61,9 +60,6 @@ async function readZnode(client: CoordinatorClient, path: string): Promise<Saved
     throw error
   }
 }
-
-/** Number of children ever created, which names the next sequential one. */
-const createsOf = ({ cversion, numChildren }: Stat) => Math.ceil((cversion + numChildren) / 2)
 
 interface RestoredTree {
   created: number
@@ -126,14 +122,7 @@ async function restoreZnode(
     await write(client, path, data, Math.max(1, version - stat.version), [])
     if (!isOwn) await client.setAcl(path, acl)
   }
-  const child = `${path === '/' ? '' : path}/.restored`
-  const pair: MultiStep[] = [
-    { type: 'create', path: child, data: null },
-    { type: 'delete', path: child },
-  ]
-  const missing = creates - (stat === null ? 0 : createsOf(stat))
-  for (let left = missing; left > 0; left -= STEPS_MAX / 2)
-    await client.multi(Array.from({ length: Math.min(left, STEPS_MAX / 2) }, () => pair).flat())
+  await skipNumbers(client, childPath(path, '.restored'), creates - (stat === null ? 0 : createsOf(stat)))
   return stat === null ? 'created' : 'replaced'
 }
 

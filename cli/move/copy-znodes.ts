@@ -1,9 +1,10 @@
 /** Copies znodes from one ensemble to another. */
-import type { CoordinatorClient, CreateOptions, MultiStep } from '../../client/coordinator/client.ts'
+
+import type { CoordinatorClient, CreateOptions } from '../../client/coordinator/client.ts'
 import { CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { TREE } from '../../runtime/cluster-znodes.ts'
-import { childPath } from '../znodes.ts'
+import { childPath, createsOf, isHidden, skipNumbers } from '../znodes.ts'
 import { eachOf } from './each-of.ts'
 
 /** Znodes that are copied at a time. */
@@ -13,7 +14,6 @@ const OWN: readonly string[] = ['/zookeeper', TREE]
 const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
 /** How many children are created, at most, so that a counter goes on where it was. */
 const CREATES_MAX = 100_000
-const CREATES_AT_ONCE = 500
 
 /** How Apache ZooKeeper marks containers, and znodes with a TTL, in `ephemeralOwner`. */
 const CONTAINER_OWNER = 0x8000_0000_0000_0000n
@@ -84,7 +84,7 @@ export class ZnodeCopy {
     options: CreateOptions & { readonly acl: readonly Acl[] },
   ): Promise<void> {
     const { acl } = options
-    if (acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x')))
+    if (isHidden(acl))
       throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
     try {
       await this.#to.create(path, data, options)
@@ -105,18 +105,9 @@ export class ZnodeCopy {
       )
       return
     }
-    const path = childPath(parent, 'catenary-copy')
-    const pair: readonly MultiStep[] = [
-      { type: 'create', path, data: null },
-      { type: 'delete', path },
-    ]
-    for (let left = missing; left > 0; left -= CREATES_AT_ONCE)
-      await this.#to.multi(Array.from({ length: Math.min(left, CREATES_AT_ONCE) }, () => pair).flat())
+    await skipNumbers(this.#to, childPath(parent, 'catenary-copy'), missing)
   }
 }
-
-/** `cversion` counts creations and deletions. */
-const createsOf = ({ cversion, numChildren }: Stat) => (cversion + numChildren) / 2
 
 function kindOf({ ephemeralOwner }: Stat): 'ephemeral' | Pick<CreateOptions, 'container' | 'ttlMs'> {
   const owner = BigInt.asUintN(64, ephemeralOwner)

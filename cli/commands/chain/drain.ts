@@ -1,5 +1,4 @@
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
 import {
   type ClusterTree,
@@ -14,6 +13,7 @@ import { flag, flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
 import { writeOrder } from '../../write-order.ts'
+import { unlessAbsent } from '../../znodes.ts'
 
 export const drainCommand = command({
   command: 'drain <server>',
@@ -59,15 +59,8 @@ export const drainCommand = command({
 })
 
 /** @returns whether there was a marker. */
-export async function removeMarker(client: CoordinatorClient, server: string): Promise<boolean> {
-  try {
-    await client.delete(drainPath(server))
-    return true
-  } catch (error) {
-    if (isCoordinatorError(error, 'NO_NODE')) return false
-    throw error
-  }
-}
+export const removeMarker = async (client: CoordinatorClient, server: string): Promise<boolean> =>
+  (await unlessAbsent(client.delete(drainPath(server)))) !== null
 
 /** Says which chains the server is still in; null: none. */
 export function stillIn(tree: ClusterTree, server: string): string | null {

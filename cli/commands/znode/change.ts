@@ -1,0 +1,162 @@
+/** Commands that change znodes. */
+
+import { EVERYBODY } from '../../../client/coordinator/new-znodes.ts'
+import { isInTree } from '../../../runtime/cluster-znodes.ts'
+import { aclText, permsText, toAcl } from '../../acl-text.ts'
+import { toDuration, UsageError } from '../../arguments.ts'
+import { command } from '../../command.ts'
+import { withEnsemble } from '../../ensemble.ts'
+import { flag, required, text } from '../../option-kinds.ts'
+import { interrupted, note, say, sayJson } from '../../output.ts'
+import {
+  descendants,
+  freshen,
+  localOption,
+  pathPositional,
+  statJson,
+  toPath,
+  toVersion,
+  unlessAbsent,
+  znodeOptions,
+} from '../../znodes.ts'
+
+export const createZnodeCommand = command({
+  command: 'create <path> [data]',
+  describe: 'Create a znode and print its path',
+  positionals: {
+    ...pathPositional,
+    data: { type: 'string', describe: 'Data to store', defaultDescription: 'nothing' },
+  },
+  options: {
+    sequential: flag('Append a number that grows with every child of the parent'),
+    parents: flag('Also create missing parents'),
+    ephemeral: flag('Delete it with the session of this command, which lasts until Ctrl-C'),
+    container: flag('Delete it some time after its last child'),
+    ttl: text('Delete it after this time without children and writes'),
+    acl: text('Access list, such as world:anyone:r,auth::cdrwa'),
+    ...znodeOptions,
+  },
+  examples: {
+    '$0 znode create /app/mode green --parents': 'and /app, if there is none',
+    '$0 znode create /app/job- --sequential': 'prints /app/job-0000000000, for example',
+    '$0 znode create /app/here --ephemeral': 'there until Ctrl-C',
+  },
+  handler: async (args) => {
+    const path = toPath(args.path)
+    const { sequential, ephemeral, container } = args
+    const more = {
+      ...(args.ttl !== undefined && { ttlMs: toDuration(args.ttl, '--ttl') }),
+      // The cluster's secret only protects the cluster's own znodes.
+      ...(args.acl !== undefined ? { acl: toAcl(args.acl) } : isInTree(path) ? {} : { acl: EVERYBODY }),
+    }
+    return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
+      if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
+      const created = await client.create(path, args.data ?? null, {
+        ...{ sequential, ephemeral, container },
+        ...more,
+      })
+      if (args.json) sayJson({ path: created })
+      else say(created)
+      if (!ephemeral) return
+      note('It is there until Ctrl-C.')
+      const expired = new Promise<never>((_, reject) => {
+        client.onState((state) => {
+          if (state === 'expired') reject(new Error(`the session expired, and ${created} is gone`))
+        })
+      })
+      await Promise.race([interrupted(), expired])
+    })
+  },
+})
+
+export const setZnodeCommand = command({
+  command: 'set <path> <data>',
+  describe: 'Replace the data of a znode',
+  positionals: {
+    ...pathPositional,
+    data: required('Data to store'),
+  },
+  options: {
+    version: text('Only if this is its dataVersion'),
+    ...znodeOptions,
+  },
+  examples: {
+    '$0 znode set /app/mode blue': 'whatever it held',
+    '$0 znode set /app/mode blue --version 3': 'only if nobody else wrote meanwhile',
+  },
+  epilogue: 'The manager alone writes below /catenary/chains: to change a chain, see catenary chain.',
+  handler: async (args) => {
+    const path = toPath(args.path)
+    const version = toVersion(args.version)
+    return withEnsemble(args, async (client) => {
+      const stat = await client.setData(path, args.data, version)
+      if (args.json) sayJson({ path, ...statJson(stat) })
+      else say(`set, dataVersion ${stat.version}`)
+    })
+  },
+})
+
+export const deleteZnodeCommand = command({
+  command: 'delete <path>',
+  describe: 'Delete a znode',
+  positionals: pathPositional,
+  options: {
+    recursive: { ...flag('Also delete everything below it'), alias: 'R' },
+    version: text('Only if this is its dataVersion'),
+    ...znodeOptions,
+  },
+  examples: {
+    '$0 znode delete /app/mode': 'it must have no children',
+    '$0 znode delete /app --recursive': 'with all below, one by one: not one transaction',
+  },
+  handler: async (args) => {
+    const path = toPath(args.path)
+    if (path === '/') throw new UsageError('the root cannot be deleted')
+    if (args.recursive && args.version !== undefined)
+      throw new UsageError('use --recursive or --version, not both')
+    const version = toVersion(args.version)
+    return withEnsemble(args, async (client) => {
+      const below: string[] = []
+      if (args.recursive) for await (const found of descendants(client, path)) below.push(found)
+      // Somebody else may be faster.
+      for (const found of below.reverse()) await unlessAbsent(client.delete(found))
+      const count = below.length
+      await client.delete(path, version)
+      if (args.json) sayJson({ path, deleted: count + 1 })
+      else say(count === 0 ? `deleted ${path}` : `deleted ${path} and ${count} below it`)
+    })
+  },
+})
+
+export const aclZnodeCommand = command({
+  command: 'acl <path> [acl]',
+  describe: 'Print or change the access list of a znode',
+  positionals: {
+    ...pathPositional,
+    acl: { type: 'string', describe: 'The new list: scheme:id:permissions, comma-separated' },
+  },
+  options: {
+    version: text('Change it only if this is its aclVersion'),
+    ...localOption,
+    ...znodeOptions,
+  },
+  examples: {
+    '$0 znode acl /app': 'world:anyone:cdrwa, for example',
+    '$0 znode acl /app world:anyone:r,auth::cdrwa --auth digest:ann:secret': 'all read, ann does all',
+  },
+  epilogue:
+    'Permissions: c and d create and delete children, r reads, w writes, a changes this list. It is not inherited.',
+  handler: async (args) => {
+    const path = toPath(args.path)
+    const version = toVersion(args.version)
+    const next = args.acl === undefined ? null : toAcl(args.acl)
+    return withEnsemble(args, async (client) => {
+      if (next !== null) await client.setAcl(path, next, version)
+      else await freshen(client, args.local, path)
+      const { acl, stat } = await client.getAcl(path)
+      const entries = acl.map(({ perms, id }) => ({ ...id, permissions: permsText(perms) }))
+      if (args.json) sayJson({ path, aclVersion: stat.aversion, acl: entries })
+      else say(aclText(acl))
+    })
+  },
+})
