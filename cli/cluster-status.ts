@@ -1,8 +1,10 @@
 /** Combines the reports of all servers into one picture. */
+
 import type { ReplicaStatus } from '../chain/configuration.ts'
 import type { ServerStatus } from '../client/index.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import { type ClusterOptions, membersWanted, newestOptions } from '../protocol/cluster.ts'
+import type { Address } from '../protocol/transport.ts'
 import type { DataServerStatus } from '../runtime/server/data-server.ts'
 import { unreadyReason } from '../runtime/server/readiness.ts'
 import { table } from './output.ts'
@@ -17,6 +19,9 @@ interface ServerReport {
   readonly disk?: { readonly freeBytes: number } | null
   readonly cluster?: ClusterOptions | null
   readonly isFull?: boolean
+  readonly residentBytes?: number
+  readonly address?: Address | null
+  readonly httpPort?: number
 }
 
 interface ReplicaRow {
@@ -38,7 +43,7 @@ export interface ChainPicture {
   readonly last: number
 }
 
-const reportOf = ({ status }: ServerStatus): ServerReport => (status ?? {}) as ServerReport
+export const reportOf = ({ status }: ServerStatus): ServerReport => (status ?? {}) as ServerReport
 
 export function chainsOf(servers: readonly ServerStatus[]): ChainPicture[] {
   const rows = servers.flatMap((server) =>
@@ -48,13 +53,8 @@ export function chainsOf(servers: readonly ServerStatus[]): ChainPicture[] {
   const options = newestOptions(servers.flatMap((server) => reportOf(server).cluster ?? []))
   return names.map((chain) => {
     const wanted = options === null ? null : membersWanted(options, chain)
-    return {
-      ...pictureOf(
-        chain,
-        rows.filter(({ replica }) => replica.chain === chain),
-      ),
-      wanted,
-    }
+    const own = rows.filter(({ replica }) => replica.chain === chain)
+    return { ...pictureOf(chain, own), wanted }
   })
 }
 
@@ -140,16 +140,11 @@ export function replicaTable(chains: readonly ChainPicture[], servers: readonly 
 
 type Row = readonly (string | number)[]
 
+/** A row that has nothing between the server and the remarks. */
 const blankRow = (chain: string, server: string, remark: string): Row => [
   chain,
   server,
-  '',
-  '',
-  '',
-  '',
-  '',
-  '',
-  '',
+  ...HEAD.slice(2, -1).map(() => ''),
   remark,
 ]
 
@@ -174,18 +169,8 @@ function replicaRow(
     .find(Boolean)
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
-  return [
-    picture.chain,
-    server,
-    role,
-    epoch,
-    commit,
-    dirty,
-    lag,
-    keys,
-    leaseText(leaseMs),
-    remarks.join(', '),
-  ]
+  const { chain } = picture
+  return [chain, server, role, epoch, commit, dirty, lag, keys, leaseText(leaseMs), remarks.join(', ')]
 }
 
 function remarksOf(picture: ChainPicture, server: string, replica: ReplicaStatus): string[] {
@@ -204,7 +189,7 @@ function remarksOf(picture: ChainPicture, server: string, replica: ReplicaStatus
 
 const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'none')
 
-const MIB = 1024 * 1024
+export const MIB = 1024 * 1024
 
 /** Problems that an operator has to solve. */
 export function alarmsOf(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string[] {

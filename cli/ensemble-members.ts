@@ -8,7 +8,7 @@ import {
   electionPortBeside,
   textOfRow,
 } from '../coordinator/znodes/ensemble-rows.ts'
-import { hostText } from '../protocol/address.ts'
+import { hostText, plainHost } from '../protocol/address.ts'
 import type { EnsembleMember } from '../runtime/coordinator/options.ts'
 import { UsageError } from './arguments.ts'
 import { ensembleOptions } from './ensemble.ts'
@@ -88,13 +88,14 @@ export const configJson = ({ rows, version }: EnsembleConfig) => ({
   })),
 })
 
-export const configText = (config: EnsembleConfig): string =>
-  table(
-    ['member', 'role', 'peers', 'clients'],
-    configJson(config).members.map(({ number, role, peer, client }) => [
-      String(number),
-      role === 'observer' ? 'learner, no vote' : 'votes',
-      peer,
-      client,
-    ]),
-  )
+export const clientAddressesOf = ({ rows }: EnsembleConfig) =>
+  rows.map(({ clientHost, clientPort }) => ({ host: plainHost(clientHost), port: clientPort }))
+
+/** @param stateOf - tells the state of a member by its client address. Default: no states are shown. */
+export function configText(config: EnsembleConfig, stateOf?: (client: string) => string): string {
+  const rows = configJson(config).members.map(({ number, role, peer, client }) => [
+    ...[String(number), role === 'observer' ? 'learner, no vote' : 'votes', peer, client],
+    ...(stateOf ? [stateOf(client)] : []),
+  ])
+  return table(['member', 'role', 'peers', 'clients', ...(stateOf ? ['state'] : [])], rows)
+}

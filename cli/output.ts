@@ -78,18 +78,22 @@ export function fail(text: string): void {
   process.exitCode = 1
 }
 
-export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
-  const isNumber = head.map((_, column) =>
-    rows.every((row) => typeof row[column] === 'number' || row[column] === ''),
-  )
-  const built = new Table({
-    head: [...head],
-    style: { head: [], border: [] },
-    colAligns: isNumber.map((number) => (number && rows.length > 0 ? 'right' : 'left')),
-  })
+/** @param right - whether a column is aligned to the right. Default: those that hold only numbers are. */
+export function table(
+  head: readonly string[],
+  rows: readonly (readonly (string | number)[])[],
+  right = (column: number) =>
+    rows.length > 0 && rows.every((row) => typeof row[column] === 'number' || row[column] === ''),
+): string {
+  const colAligns = head.map((_, column) => (right(column) ? 'right' : 'left'))
+  const built = new Table({ head: [...head], style: { head: [], border: [] }, colAligns })
   built.push(...rows.map((row) => [...row]))
   return built.toString()
 }
+
+/** Writes a short time for a table: `250 ms`, `1.5 s`. */
+export const msText = (ms: number): string =>
+  ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 
 /** Resolves at Ctrl-C or SIGTERM. The next signal ends the process at once. */
 export function interrupted(): Promise<NodeJS.Signals> {

@@ -2,8 +2,7 @@ import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains } from '../../coordinator/manager/recovery.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
 import { testimonyOf } from '../../runtime/server/testimony.ts'
-import { toDuration } from '../arguments.ts'
-import { askServers } from '../recover/ask-servers.ts'
+import { hearServers } from '../recover/from-servers.ts'
 import type { StoreArguments } from '../store.ts'
 import type { BackedUp } from './take-backup.ts'
 
@@ -12,8 +11,7 @@ export async function clusterOfServers(
   args: StoreArguments,
   addresses: readonly string[],
 ): Promise<BackedUp> {
-  const asked = await askServers(args, addresses, toDuration(args.timeout, '--timeout'))
-  const heard = asked.flatMap(({ status }) => (status === null ? [] : [status]))
+  const { asked, statuses: heard } = await hearServers(args, addresses)
   const options = newestOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)
     throw new Error(

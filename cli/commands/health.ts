@@ -1,5 +1,6 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { LiveHealth } from '../../learn/page/serve/snapshot.ts'
+import { MIB, reportOf } from '../cluster-status.ts'
 import { command } from '../command.ts'
 import { lookAtAll } from '../health/look.ts'
 import { type Findings, problemsOf } from '../health/problems.ts'
@@ -53,25 +54,14 @@ const serversOrErrors = (args: StatusArguments): Promise<readonly ServerStatus[]
     return serversOf(args).map((server) => ({ server, status: null, error: reason }))
   })
 
-const MIB = 1024 * 1024
-
 function rowsOf({ coordinators, servers, certificates }: Findings) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
     ...{ process: `coordinator ${client}`, state, version, freeMiB, memoryMiB: null },
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
-  const ofServers = servers.map(({ server, status }) => {
-    const {
-      version = null,
-      leaseMs,
-      disk,
-      residentBytes,
-    } = (status ?? {}) as {
-      readonly version?: string
-      readonly leaseMs?: number
-      readonly disk?: { readonly freeBytes: number } | null
-      readonly residentBytes?: number
-    }
+  const ofServers = servers.map((asked) => {
+    const { server } = asked
+    const { version = null, leaseMs, disk, residentBytes } = reportOf(asked)
     const lease = leaseMs === undefined ? 'does not answer' : leaseMs > 0 ? 'has a lease' : 'has no lease'
     return {
       ...{ process: server, state: lease, version },

@@ -1,52 +1,43 @@
 /** The demo's final report. */
-import Table from 'cli-table3'
+
 import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
+import { msText, table } from '../output.ts'
 import type { FaultReport } from './faults.ts'
 import type { GrowthReport } from './grow.ts'
 import type { Verdict } from './verify.ts'
 
-const ms = (value: number) => (value < 1000 ? `${Math.round(value)} ms` : `${(value / 1000).toFixed(1)} s`)
-
 export function faultTable(reports: readonly FaultReport[]): string {
-  const table = new Table({
-    head: [
-      'killed',
-      'reads/writes',
-      'done',
-      'errors',
-      'reads stalled',
-      'writes stalled',
-      'full strength after',
-    ],
-    style: { head: [], border: [] },
-    colAligns: ['left', 'left', 'right', 'right', 'right', 'right', 'right'],
-  })
-  for (const { what, mix, cost, wholeAfterMs } of reports) {
-    table.push([
-      what,
-      mix,
-      `${cost.reads} / ${cost.writes}`,
-      cost.errors,
-      ms(cost.readStallMs),
-      ms(cost.writeStallMs),
-      ms(wholeAfterMs),
-    ])
-  }
-  return `${table.toString()}\n  stalled: the longest time in which not one read (write) of any client was answered`
+  const head = [
+    'killed',
+    'reads/writes',
+    'done',
+    'errors',
+    'reads stalled',
+    'writes stalled',
+    'full strength after',
+  ]
+  const rows = reports.map(({ what, mix, cost, wholeAfterMs }) => [
+    ...[what, mix, `${cost.reads} / ${cost.writes}`, cost.errors],
+    ...[cost.readStallMs, cost.writeStallMs, wholeAfterMs].map(msText),
+  ])
+  return `${table(head, rows, (column) => column > 1)}\n  stalled: the longest time in which not one read (write) of any client was answered`
 }
 
 export function growthTable(reports: readonly GrowthReport[]): string {
-  const table = new Table({
-    head: ['growing', 'for', 'reads/s', 'writes/s', 'errors', 'slowest read', 'slowest write'],
-    style: { head: [], border: [] },
-    colAligns: ['left', 'right', 'right', 'right', 'right', 'right', 'right'],
-  })
-  for (const { what, tookMs, cost } of reports) {
+  const head = ['growing', 'for', 'reads/s', 'writes/s', 'errors', 'slowest read', 'slowest write']
+  const rows = reports.map(({ what, tookMs, cost }) => {
     const rates = [cost.reads, cost.writes].map((count) => Math.round((count * 1000) / tookMs))
-    table.push([what, ms(tookMs), ...rates, cost.errors, ms(cost.slowestReadMs), ms(cost.slowestWriteMs)])
-  }
-  return `${table.toString()}\n  All processes share this machine. Rates grow only where a new server brings processors of its own.`
+    return [
+      what,
+      msText(tookMs),
+      ...rates,
+      cost.errors,
+      msText(cost.slowestReadMs),
+      msText(cost.slowestWriteMs),
+    ]
+  })
+  return `${table(head, rows, (column) => column > 0)}\n  All processes share this machine. Rates grow only where a new server brings processors of its own.`
 }
 
 export function verdictText(verdict: Verdict): string {

@@ -2,13 +2,13 @@
 
 import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { ServerStatus } from '../../client/index.ts'
-import { addressText, plainHost } from '../../protocol/address.ts'
+import { addressText } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
-import { chainsOf } from '../cluster-status.ts'
+import { chainsOf, reportOf } from '../cluster-status.ts'
 import { type EnsembleArguments, withEnsemble } from '../ensemble.ts'
-import { readConfig } from '../ensemble-members.ts'
+import { clientAddressesOf, readConfig } from '../ensemble-members.ts'
 import { environmentOf, lookAtMembers } from '../look-at-members.ts'
 import { tlsOf } from '../tls-options.ts'
 import type { Findings, SeenCoordinator } from './problems.ts'
@@ -40,11 +40,7 @@ async function coordinatorAddresses(args: EnsembleArguments, tls: TlsSource | nu
   const named = [...parseServers(args.coordinator).addresses]
   if (!(await lookAtMembers(named, tls)).some(({ serves }) => serves)) return named
   const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may name nobody
-  const rows = config?.rows.map(({ clientHost, clientPort }) => ({
-    host: plainHost(clientHost),
-    port: clientPort,
-  }))
-  return rows ?? named
+  return config === null ? named : clientAddressesOf(config)
 }
 
 async function lookAtCoordinator(address: Address, tls: TlsSource | null): Promise<SeenCoordinator> {
@@ -57,11 +53,9 @@ async function lookAtCoordinator(address: Address, tls: TlsSource | null): Promi
   }
 }
 
-function httpDoorOf({ server, status }: ServerStatus): [string, Address][] {
-  const { address, httpPort } = (status ?? {}) as { readonly address?: Address; readonly httpPort?: number }
-  return address === undefined || address === null || !httpPort
-    ? []
-    : [[server, { host: address.host, port: httpPort }]]
+function httpDoorOf(asked: ServerStatus): [string, Address][] {
+  const { address, httpPort } = reportOf(asked)
+  return address && httpPort ? [[asked.server, { host: address.host, port: httpPort }]] : []
 }
 
 /** Days until the certificate that a process shows expires; null: it shows none. */

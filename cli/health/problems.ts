@@ -1,6 +1,7 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
+
 import type { ServerStatus } from '../../client/index.ts'
-import { alarmsOf, type ChainPicture, notesOf } from '../cluster-status.ts'
+import { alarmsOf, type ChainPicture, notesOf, reportOf } from '../cluster-status.ts'
 import type { SeenMember } from '../look-at-members.ts'
 
 export interface SeenCoordinator extends SeenMember {
@@ -76,9 +77,7 @@ function coordinatorProblems({ coordinators }: Findings): string[] {
 
 /** Tells if coordinators run another version than the data servers. `alarmsOf` compares only the latter. */
 function versionProblems({ coordinators, servers }: Findings): string[] {
-  const told = servers.flatMap(
-    ({ status }) => (status as { readonly version?: string } | null)?.version ?? [],
-  )
+  const told = servers.flatMap((server) => reportOf(server).version ?? [])
   const ofServers = new Set(told)
   const [version] = told
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
@@ -103,9 +102,9 @@ const chainProblems = ({ chain, members, wanted, rows, last }: ChainPicture): st
 /** Servers without a lease, although the coordinators work. Without coordinators, nobody has one. */
 function leaseProblems({ servers, coordinators }: Findings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
-  return servers.flatMap(({ server, status }) =>
-    status !== null && (status as { readonly leaseMs?: number }).leaseMs === 0
-      ? [`${server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
+  return servers.flatMap((asked) =>
+    reportOf(asked).leaseMs === 0
+      ? [`${asked.server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
       : [],
   )
 }

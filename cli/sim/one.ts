@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
-import type { HistoryEvent, HistoryHeader, ModelName } from '../../sim/checker/operations.ts'
 import { describeAction, type FaultPlan } from '../../sim/faults/plan.ts'
 import { planToJson } from '../../sim/faults/plan-json.ts'
 import { shrink } from '../../sim/faults/shrink.ts'
 import type { SimulationResult } from '../../sim/result.ts'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
+import { writeHistory } from '../../sim/torture/history-file.ts'
 import { renderPage } from '../../sim/verdict-page/render.ts'
 import { note, say, sayJson } from '../output.ts'
 import { codeVersion } from './commit.ts'
@@ -109,14 +109,9 @@ function writeFailure(folder: string, result: SimulationResult): void {
   mkdirSync(folder, { recursive: true })
   const { failure, history, znodeHistory, plan, seed } = result
   const write = (file: string, text: string) => writeFileSync(join(folder, file), text)
-  write('history.ndjson', historyFile('transactions', seed, history))
-  write('znodes.ndjson', historyFile('znodes', seed, znodeHistory))
+  writeHistory(join(folder, 'history.ndjson'), history, { seed })
+  writeHistory(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
   write('plan.json', planToJson(plan))
   if (failure?.verdict)
     write('history.html', renderPage(failure.verdict, { title: `Seed ${seed}`, timeUnit: 'µs' }))
-}
-
-function historyFile(model: ModelName, seed: number, events: readonly HistoryEvent[]): string {
-  const header: HistoryHeader = { format: 'catenary-history', version: 1, model, about: { seed } }
-  return [header, ...events].map((line) => `${JSON.stringify(line)}\n`).join('')
 }

@@ -3,7 +3,6 @@
 import { clearLine, cursorTo } from 'node:readline'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import { doubtfulIn } from '../../sim/torture/judge.ts'
-import { faultTable, verdictTable } from '../../sim/torture/report.ts'
 import {
   type TortureOptions,
   TortureRefusal,
@@ -11,7 +10,7 @@ import {
   torture,
 } from '../../sim/torture/torture.ts'
 import { UsageError } from '../arguments.ts'
-import { abortOnSignal, INTERRUPTED } from '../output.ts'
+import { abortOnSignal, INTERRUPTED, msText, table } from '../output.ts'
 
 const UNKNOWN = 3
 /** Time between progress lines if the output is not a terminal. */
@@ -52,6 +51,26 @@ function report({ figures, judged, problems, out }: TortureResult, { command }: 
   const words = ['linearizable, and back to full strength', 'WRONG', '', 'the checker could not tell'][status]
   console.log(`\nVerdict: ${words}. Once more: ${command}`)
   return status
+}
+
+function faultTable(figures: TortureResult['figures']): string {
+  const head = ['fault', 'count', 'ok', 'failed', 'indefinite', 'reads stalled', 'writes stalled']
+  const rows = figures.map(({ kind, count, ok, failed, indefinite, readStallMs, writeStallMs }) => [
+    ...[kind, count, ok, failed, indefinite],
+    ...[readStallMs, writeStallMs].map(msText),
+  ])
+  return `${table(head, rows, (column) => column > 0)}
+  Operations that ended while a fault of the kind lasted; faults overlap. all: the whole time.
+  failed: did not happen, or was a read. indefinite: a write without an answer; it may have happened.
+  stalled: the longest time in which not one read (write) of any client was answered.`
+}
+
+function verdictTable({ judgement, operations, parts }: TortureResult['judged']): string {
+  const count = (wanted: typeof judgement) => parts.filter((part) => part.judgement === wanted).length
+  return table(
+    ['groups of keys', 'operations', 'not linearizable', 'unknown', 'verdict'],
+    [[parts.length, operations, count('not-linearizable'), count('unknown'), judgement]],
+  )
 }
 
 class Screen {

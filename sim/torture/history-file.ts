@@ -9,8 +9,9 @@ export function writeHistory(
   file: string,
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,
+  model: HistoryHeader['model'] = 'transactions',
 ): void {
-  const header: HistoryHeader = { format: 'catenary-history', version: 1, model: 'transactions', about }
+  const header: HistoryHeader = { format: 'catenary-history', version: 1, model, about }
   writeFileSync(file, `${[header, ...events].map((line) => JSON.stringify(line)).join('\n')}\n`)
 }
 

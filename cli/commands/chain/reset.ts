@@ -95,25 +95,23 @@ export function candidatesText(tree: ClusterTree, { chain, config }: ChainZnode)
     return (y?.epoch ?? -1) - (x?.epoch ?? -1) || (y?.last ?? -1) - (x?.last ?? -1)
   })
   const silent = config?.members.filter((member) => !tree.servers.has(member.server)) ?? []
+  const cells = [
+    ...rows.map(({ server, held, role }) =>
+      held === undefined
+        ? [server, '', '', '', `${role === '' ? '' : `${role}; `}holds nothing of it`]
+        : [server, held.last, held.epoch, held.commit, roleText(role, held.unreadable)],
+    ),
+    ...silent.map(({ server }) => [
+      server,
+      '',
+      '',
+      '',
+      'a member, not registered: what it holds cannot be known',
+    ]),
+  ]
   return [
     `${chain}${config === null ? ': no configuration' : `, epoch ${config.epoch}: ${membersText(config.members, config.joining)}`}`,
-    table(
-      ['server', 'last', 'of epoch', 'commit', 'in the chain'],
-      [
-        ...rows.map(({ server, held, role }) =>
-          held === undefined
-            ? [server, '', '', '', `${role === '' ? '' : `${role}; `}holds nothing of it`]
-            : [server, held.last, held.epoch, held.commit, roleText(role, held.unreadable)],
-        ),
-        ...silent.map((member) => [
-          member.server,
-          '',
-          '',
-          '',
-          'a member, not registered: what it holds cannot be known',
-        ]),
-      ],
-    ),
+    table(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells),
   ].join('\n')
 }
 

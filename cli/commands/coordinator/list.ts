@@ -1,10 +1,16 @@
 import type { InferredOptionTypes } from 'yargs'
 import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
-import { addressText, plainHost } from '../../../protocol/address.ts'
+import { addressText } from '../../../protocol/address.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
-import { configJson, memberOptions, readConfig } from '../../ensemble-members.ts'
+import {
+  clientAddressesOf,
+  configJson,
+  configText,
+  memberOptions,
+  readConfig,
+} from '../../ensemble-members.ts'
 import { lookAtMembers, type SeenMember } from '../../look-at-members.ts'
 import { fail, say, sayJson, table } from '../../output.ts'
 import { tlsOf } from '../../tls-options.ts'
@@ -23,9 +29,9 @@ export const listCoordinatorsCommand = command({
     const named = await lookAtMembers(parseServers(args.coordinator).addresses, tls)
     if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
     const config = await withEnsemble(args, readConfig)
-    const others = config.rows
-      .map(({ clientHost, clientPort }) => ({ host: plainHost(clientHost), port: clientPort }))
-      .filter((address) => !named.some(({ client }) => client === addressText(address)))
+    const others = clientAddressesOf(config).filter(
+      (address) => !named.some(({ client }) => client === addressText(address)),
+    )
     const seen = [...named, ...(await lookAtMembers(others, tls))]
     show(config, seen, args.json)
     await warnOfOthers(args, config, seen)
@@ -60,14 +66,9 @@ async function warnOfOthers(
 
 /** Shows the named coordinators. Without a leader there is no list of all members. */
 function showWithoutMajority(members: readonly SeenMember[], json: boolean): void {
+  const rows = members.map(({ client, state }) => [client, state])
   if (json) sayJson({ majority: false, members })
-  else
-    say(
-      table(
-        ['clients', 'state'],
-        members.map(({ client, state }) => [client, state]),
-      ),
-    )
+  else say(table(['clients', 'state'], rows))
   const count = members.filter(({ answers }) => answers).length
   fail(
     `no majority: ${count} of the ${members.length} coordinators that --coordinator names answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
@@ -75,17 +76,12 @@ function showWithoutMajority(members: readonly SeenMember[], json: boolean): voi
 }
 
 function show(config: EnsembleConfig, seen: readonly SeenMember[], json: boolean): void {
-  const members = configJson(config).members.map((member) => ({
-    ...member,
-    state: seen.find(({ client }) => client === member.client)?.state ?? 'was not asked',
-  }))
-  if (json) return sayJson({ version: config.version.toString(16), majority: true, members })
-  const rows = members.map(({ number, role, peer, client, state }) => [
-    String(number),
-    role === 'observer' ? 'learner, no vote' : 'votes',
-    peer,
-    client,
-    state,
-  ])
-  say(table(['member', 'role', 'peers', 'clients', 'state'], rows))
+  const stateOf = (address: string) => seen.find(({ client }) => client === address)?.state ?? 'was not asked'
+  if (!json) return say(configText(config, stateOf))
+  const { version, members } = configJson(config)
+  sayJson({
+    version,
+    majority: true,
+    members: members.map((one) => ({ ...one, state: stateOf(one.client) })),
+  })
 }
