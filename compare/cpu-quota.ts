@@ -3,8 +3,10 @@
  * share of its own, as on machines of their own. Both versions of control groups; where neither can be
  * written, a reason.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { textOf } from './process-cpu.ts'
 
 /** This is the kernel's default. With a shorter period, a small share would be spent on filling caches. */
 const PERIOD_US = 100_000
@@ -123,9 +125,6 @@ function enableCpu(folder: string): void {
 }
 
 const isListed = (file: string) => textOf(file).split(/\s+/).includes('cpu')
-
-/** Empty where there is no such file. */
-const textOf = (path: string): string => unless(() => readFileSync(path, 'utf8'), '')
 
 /** Files of control groups come and go with their processes: an error says no more than that. */
 function unless<Value>(act: () => Value, otherwise: Value): Value {

@@ -1,4 +1,5 @@
 /** The findings of a comparison, in plain sentences. Every number and every judgement comes from the data. */
+
 import { latencyText, microsText, rateText, timesText } from './number-text.ts'
 import type { Point, Results } from './results.ts'
 import { medianOf } from './statistics.ts'
@@ -13,10 +14,12 @@ import {
   type Entry,
   growths,
   OURS,
+  outstandingOf,
   pointsOf,
   type Rivals,
   rivals,
   systemOf,
+  titleOf,
   yardstickOf,
 } from './summary.ts'
 import { WRITES_MEANWHILE } from './workloads.ts'
@@ -196,8 +199,7 @@ export function failurePoints(results: Results): Point[] {
 
 /** One sentence for each system. */
 function standstill(results: Results): Finding[] {
-  const titleOf = ({ system }: Point) => systemOf(results, system)?.title ?? system
-  return [...byName(failurePoints(results), titleOf)].map(([title, points]) => {
+  return [...byName(failurePoints(results), (point) => titleOf(results, point))].map(([title, points]) => {
     const parts = points.map(
       (point) => `${point.workload.name.replace('kill the ', 'the ')} (${pauseText(results, point)})`,
     )
@@ -224,11 +226,10 @@ function cpu(results: Results, all: readonly Contest[]): Finding[] {
 /** A number in which the client was the bottleneck says little about the store. */
 function client(results: Results): Finding[] {
   const busy = results.points.filter(
-    (point) =>
-      point.loop.type === 'closed' && point.loop.outstanding > 1 && (clientShareOf(point)?.median ?? 0) > 0.9,
+    (point) => outstandingOf(point) > 1 && (clientShareOf(point)?.median ?? 0) > 0.9,
   )
   if (busy.length === 0) return []
-  const names = [...new Set(busy.map(({ system }) => systemOf(results, system)?.title ?? system))]
+  const names = [...new Set(busy.map((point) => titleOf(results, point)))]
   return [
     note(
       `In ${busy.length} of ${results.points.length} points the load generator used more than 0.9 of a core: there the store may be faster than shown (${names.join(', ')}).`,

@@ -2,6 +2,7 @@
  * The goals of this store, each beside what was measured. They are ratios of numbers from one run, because
  * the machine decides the numbers themselves.
  */
+
 import { latencyText, microsText, rateText, timesText } from './number-text.ts'
 import type { Point, ReadLevel, Results } from './results.ts'
 import {
@@ -13,6 +14,8 @@ import {
   medianUsOf,
   nameOf,
   OURS,
+  outstandingOf,
+  plainIdOf,
   pointsOf,
   rateOf,
   systemOf,
@@ -164,8 +167,7 @@ function judgeContest(results: Results, what: string, contest: Contest): Goal[] 
 
 const headlineOf = (results: Results, workload: string, isAlone = false): readonly Point[] =>
   usualHeadline(results).filter(
-    ({ workload: { name }, loop }) =>
-      name === workload && (loop.type === 'closed' && loop.outstanding === 1) === isAlone,
+    (point) => point.workload.name === workload && (outstandingOf(point) === 1) === isAlone,
   )
 
 function find(
@@ -176,7 +178,7 @@ function find(
 ): Point | undefined {
   return among.find(
     (point) =>
-      point.system.split('@')[0] === system &&
+      plainIdOf(point) === system &&
       (level === undefined || point.level === level) &&
       (readShare(point.workload) === 1 || groupOf(results, point) === group),
   )
@@ -235,9 +237,8 @@ function cpu(results: Results, workload: string): Goal[] {
   const among = headlineOf(results, workload)
   const ours = find(results, among, OURS, workload === 'reads' ? LINEARIZABLE : {})
   const isStrictest = (point: Point) => {
-    const [id] = point.system.split('@')
     const groups = pointsOf(results, 'headline')
-      .filter(({ system }) => system.split('@')[0] === id)
+      .filter((one) => plainIdOf(one) === plainIdOf(point))
       .map((one) => groupOf(results, one))
     const strictest = GROUPS.find((group) => groups.includes(group))
     return groupOf(results, point) === strictest

@@ -20,7 +20,7 @@ export function microsText(us: number): string {
 
 /** `3.4×`. */
 export function timesText(ratio: number): string {
-  return `${ratio >= 100 ? Math.round(ratio) : ratio >= 10 ? ratio.toFixed(1) : ratio.toFixed(2)}×`
+  return `${digits(ratio)}×`
 }
 
 export function spreadText(spread: Spread, text: (value: number) => string): string {
@@ -39,11 +39,7 @@ export function bytesText(bytes: number | null): string {
 
 export function countText(count: number): string {
   if (count === 0) return '0'
-  return count >= 100
-    ? Math.round(count).toLocaleString('en')
-    : count >= 10
-      ? count.toFixed(1)
-      : count.toFixed(2)
+  return count >= 100 ? Math.round(count).toLocaleString('en') : digits(count)
 }
 
 const digits = (value: number) =>

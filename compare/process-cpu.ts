@@ -31,9 +31,10 @@ export function memoryBytesOf(pid: number): number | null {
   return kib === undefined ? null : Number(kib) * 1024
 }
 
-function textOf(path: string): string {
+/** Reads a file that comes and goes with a process; empty where there is none. */
+export function textOf(path: string): string {
   try {
-    return readFileSync(path, 'latin1')
+    return readFileSync(path, 'utf8')
   } catch {
     return ''
   }

@@ -59,6 +59,15 @@ export function systemOf(results: Results, id: string): SystemRecord | undefined
   return results.systems.find((system) => system.id === id)
 }
 
+export const titleOf = (results: Results, { system }: Point): string =>
+  systemOf(results, system)?.title ?? system
+
+/** The id of a point's system, without its group of durability. */
+export const plainIdOf = ({ system }: Point): string => system.replace(/@.*/, '')
+
+/** The number of operations that are always in flight; 0 in an open loop. */
+export const outstandingOf = ({ loop }: Point): number => (loop.type === 'closed' ? loop.outstanding : 0)
+
 export const groupOf = (results: Results, { system }: Point): Group =>
   systemOf(results, system)?.group ?? 'durable'
 
@@ -69,18 +78,15 @@ export function pointsOf(results: Results, experiment: Experiment): readonly Poi
 /** The points of the headline with one operation outstanding, and with the usual number. */
 export function usualHeadline(results: Results): readonly Point[] {
   const usual = [1, results.asked?.plan.outstanding ?? 64]
-  return pointsOf(results, 'headline').filter(
-    ({ loop }) => loop.type === 'closed' && usual.includes(loop.outstanding),
-  )
+  return pointsOf(results, 'headline').filter((point) => usual.includes(outstandingOf(point)))
 }
 
+/** Says when the name of a system also tells its way to read. */
+type Naming = 'where it reads' | 'always'
+
 /** One system read in one way, as a report names it. */
-export function nameOf(
-  results: Results,
-  point: Point,
-  when: 'where it reads' | 'always' = 'where it reads',
-): string {
-  const title = systemOf(results, point.system)?.title ?? point.system
+export function nameOf(results: Results, point: Point, when: Naming = 'where it reads'): string {
+  const title = titleOf(results, point)
   const ways = new Set(
     results.points.filter(({ system }) => system === point.system).map(({ variant }) => variant),
   )
@@ -122,7 +128,6 @@ export const GROUPS = ['durable', 'relaxed', 'memory'] as const
 export function contests(results: Results): Contest[] {
   const groupIn = (point: Point): Group =>
     readShare(point.workload) === 1 ? 'durable' : groupOf(results, point)
-  const outstandingOf = ({ loop }: Point) => (loop.type === 'closed' ? loop.outstanding : 0)
   const points = pointsOf(results, 'headline').filter(({ loop }) => loop.type === 'closed')
   const found = byName(points, (point) =>
     JSON.stringify([groupIn(point), point.workload.name, outstandingOf(point)]),
@@ -154,7 +159,7 @@ function entriesOf(results: Results, points: readonly Point[], measure: Contest[
 export const OURS = 'catenary-craq'
 
 export function oursIn({ entries }: Contest): Entry | null {
-  const ours = entries.filter(({ point }) => point.system.split('@')[0] === OURS)
+  const ours = entries.filter(({ point }) => plainIdOf(point) === OURS)
   return ours.find(({ level }) => level === 'linearizable') ?? ours[0] ?? null
 }
 
@@ -214,7 +219,7 @@ export function growths(results: Results, experiment: Experiment) {
 }
 
 /** Rates by system and way to read, and by workload; null where nothing was measured. */
-export function rateMatrix(results: Results, points: readonly Point[], when: 'where it reads' | 'always') {
+export function rateMatrix(results: Results, points: readonly Point[], when: Naming) {
   const columns = [...new Set(points.map(({ workload }) => workload.name))]
   const rows = [...byName(points, (point) => nameOf(results, point, when))].map(([name, own]) => {
     const at = (column: string) => own.find(({ workload }) => workload.name === column)

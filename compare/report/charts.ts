@@ -1,4 +1,5 @@
 /** Charts made from results: the same for the report and for the files of docs/. */
+
 import { writesBeside } from '../findings.ts'
 import { bytesText, countText, latencyText, rateText, timesText } from '../number-text.ts'
 import type { Experiment, Figure, Point, Results } from '../results.ts'
@@ -12,7 +13,7 @@ import {
   OURS,
   pointsOf,
   rateOf,
-  systemOf,
+  titleOf,
 } from '../summary.ts'
 import { readShare } from '../workloads.ts'
 import type { BarChart } from './bar-chart.ts'
@@ -185,7 +186,7 @@ function latencyAxis(us: number): string {
 
 /** Answers in a second over the time of a failure: reads, and the writes beside them. */
 export function failureChart(results: Results, reads: Point): LineChart {
-  const title = systemOf(results, reads.system)?.title ?? reads.system
+  const title = titleOf(results, reads)
   const writes = writesBeside(results, reads)
   const look = lookOf(reads.system)
   const otherLook = lookOf(reads.system === 'etcd' ? 'zookeeper' : 'redis')

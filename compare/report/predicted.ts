@@ -1,9 +1,21 @@
 /** Shows what the protocols cost on paper, beside what was measured. */
+
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 import { countText, latencyText, timesText } from '../number-text.ts'
-import { costs, OUTAGES, PROTOCOLS, type Protocol, slowFollower } from '../predictions.ts'
+import { type Costs, costs, OUTAGES, PROTOCOLS, type Protocol, slowFollower } from '../predictions.ts'
 import type { Point, Results } from '../results.ts'
-import { bytesOf, growths, medianUsOf, messagesOf, nameOf, pointsOf, syncsOf, systemOf } from '../summary.ts'
+import {
+  bytesOf,
+  groupOf,
+  growths,
+  medianUsOf,
+  messagesOf,
+  nameOf,
+  outstandingOf,
+  plainIdOf,
+  pointsOf,
+  syncsOf,
+} from '../summary.ts'
 import { htmlTable, type Section } from './section.ts'
 
 const NAMES: Record<Protocol, string> = {
@@ -28,24 +40,20 @@ export const PREDICTIONS: Section = {
 
 function paperTable(valueBytes: number): string {
   const all = PROTOCOLS.map((protocol) => ({ protocol, cost: costs({ protocol, n, valueBytes, batch: 1 }) }))
-  const row = (name: string, pick: (cost: (typeof all)[number]['cost']) => number, text = countText) => [
-    name,
-    ...all.map(({ cost }) => text(pick(cost))),
-  ]
-  const whole = (value: number) => String(value)
+  const row = (name: string, field: keyof Costs) => [name, ...all.map(({ cost }) => String(cost[field]))]
   return htmlTable(
     ['', ...all.map(({ protocol }) => NAMES[protocol])],
     [
-      row('messages between replicas, a write', (c) => c.messagesPerWrite, whole),
-      row('… a read', (c) => c.messagesPerRead, whole),
-      row('… a read of a key that is being written', (c) => c.messagesPerDirtyRead, whole),
-      row('message delays, a write', (c) => c.writeDelays, whole),
-      row('… a read', (c) => c.readDelays, whole),
-      row('… a read of a key that is being written', (c) => c.dirtyReadDelays, whole),
-      row('bytes of values that the busiest replica sends for a write', (c) => c.busiestSendsBytes, whole),
-      row('disk syncs of all replicas, a write', (c) => c.syncsPerWrite, whole),
-      row('replicas that may answer a linearizable read', (c) => c.readers, whole),
-      row('failures survived', (c) => c.failuresSurvived, whole),
+      row('messages between replicas, a write', 'messagesPerWrite'),
+      row('… a read', 'messagesPerRead'),
+      row('… a read of a key that is being written', 'messagesPerDirtyRead'),
+      row('message delays, a write', 'writeDelays'),
+      row('… a read', 'readDelays'),
+      row('… a read of a key that is being written', 'dirtyReadDelays'),
+      row('bytes of values that the busiest replica sends for a write', 'busiestSendsBytes'),
+      row('disk syncs of all replicas, a write', 'syncsPerWrite'),
+      row('replicas that may answer a linearizable read', 'readers'),
+      row('failures survived', 'failuresSurvived'),
       [
         'a write, where a follower is 10 times slower',
         ...PROTOCOLS.map((protocol) => timesText(slowFollower({ protocol, n }, 10))),
@@ -65,7 +73,7 @@ const PROTOCOL_OF: Readonly<Record<string, Protocol>> = {
   jetstream: 'raft',
 }
 
-const protocolOf = (system: string): Protocol | null => PROTOCOL_OF[system.split('@')[0] ?? ''] ?? null
+const protocolOf = (point: Point): Protocol | null => PROTOCOL_OF[plainIdOf(point)] ?? null
 
 /**
  * Shows what can be compared with a prediction: messages, bytes, syncs, delays of single writes, and growth
@@ -73,15 +81,14 @@ const protocolOf = (system: string): Protocol | null => PROTOCOL_OF[system.split
  */
 function measuredCard(results: Results): string {
   const alone = pointsOf(results, 'headline').filter(
-    ({ loop, system, workload }) =>
-      loop.type === 'closed' &&
-      protocolOf(system) !== null &&
-      workload.name === 'writes' &&
-      (systemOf(results, system)?.group ?? 'durable') === 'durable' &&
-      loop.outstanding === 1,
+    (point) =>
+      protocolOf(point) !== null &&
+      point.workload.name === 'writes' &&
+      groupOf(results, point) === 'durable' &&
+      outstandingOf(point) === 1,
   )
   const rows = alone.map((point) => {
-    const protocol = protocolOf(point.system) ?? 'raft'
+    const protocol = protocolOf(point) ?? 'raft'
     const cost = costs({ protocol, n, valueBytes: point.workload.valueBytes, batch: 1 })
     const measured = (spread: { median: number } | null, text: (value: number) => string) =>
       spread === null ? 'not counted' : text(spread.median)
@@ -106,7 +113,7 @@ function measuredCard(results: Results): string {
 
 const scalingRows = (results: Results): string[][] =>
   growths(results, 'read-scaling').flatMap(({ name, first, last, low, high }) => {
-    const protocol = protocolOf(first.system)
+    const protocol = protocolOf(first)
     if (protocol === null || high === 0) return []
     const [few, many] = [first, last].map(({ x }) => readersOf(first, protocol, x ?? 1))
     return [[name, `${timesText((many ?? 1) / (few ?? 1))} · ${timesText(high / low)}`]]

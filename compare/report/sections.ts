@@ -1,4 +1,5 @@
 /** The sections that show what was measured, in the order of the report. */
+
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 import { failurePoints, pauseText, writesBeside } from '../findings.ts'
 import { goals, goalsText } from '../goals.ts'
@@ -15,11 +16,12 @@ import {
   memoryOf,
   messagesOf,
   nameOf,
+  outstandingOf,
   pointsOf,
   rateMatrix,
   rateOf,
   syncsOf,
-  systemOf,
+  titleOf,
   usualHeadline,
 } from '../summary.ts'
 import { GOAL_HEAD } from '../table.ts'
@@ -115,7 +117,7 @@ export const MEASURED_SECTIONS: readonly Section[] = [
     body: (results) =>
       cards(
         failurePoints(results).map((point) => {
-          const title = `${systemOf(results, point.system)?.title ?? point.system}: ${point.workload.name}`
+          const title = `${titleOf(results, point)}: ${point.workload.name}`
           const both = [point, writesBeside(results, point)]
           const errors = both.reduce((sum, one) => sum + (one?.runs[0]?.load.errors ?? 0), 0)
           const remark = `Longest standstill: ${pauseText(results, point)}. ${errors.toLocaleString('en')} operations failed.`
@@ -202,10 +204,8 @@ function latencyFigures(results: Results): string {
   const figures = ['one at a time', 'many outstanding'].flatMap((how) =>
     ['reads', 'writes'].map((workload) => {
       const points = headline.filter(
-        ({ workload: { name }, loop }) =>
-          name === workload &&
-          loop.type === 'closed' &&
-          (loop.outstanding === 1) === (how === 'one at a time'),
+        (point) =>
+          point.workload.name === workload && (outstandingOf(point) === 1) === (how === 'one at a time'),
       )
       const title = `${capital(workload)}, ${how}`
       const figure = lineFigure({ title, chart: latencyChart(results, points) })

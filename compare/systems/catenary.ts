@@ -1,11 +1,13 @@
 /** The store itself, with each of its protocols and options: the same logs, disks and client. */
+
 import type { Durability, Replication } from '../../protocol/cluster.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
 import { type LocalCluster, startLocalCluster } from '../../runtime/processes/local-cluster.ts'
 import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import type { TargetSpec } from '../load/target.ts'
 import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts'
 import { type Broker, missingBroker, startBroker } from './nats-broker.ts'
-import { builtFile, missingUnlessBuilt, ownVersion } from './own-program.ts'
+import { builtFile, missingUnlessBuilt } from './own-program.ts'
 
 const ENTRY = 'cli/main.js'
 const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> = {
@@ -126,7 +128,7 @@ export function catenarySystem(name: FlavourName): System {
           name === 'redis'
             ? 'RESP2 by hand, one connection to each server, all that is outstanding pipelined'
             : 'the core of Catenary’s own client: one connection to each server, writes that happen once'
-        const version = ownVersion()
+        const version = packageVersion()
         const redis = name === 'redis' ? await redisTarget(cluster) : null
         const servers = cluster.clientServers
         return {

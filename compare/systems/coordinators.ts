@@ -1,7 +1,8 @@
 /** Our own coordinators beside Apache ZooKeeper: the same protocol, client and load. */
+import { packageVersion } from '../../runtime/package-version.ts'
 import { layOutCluster } from '../../runtime/processes/local-cluster.ts'
 import type { RunningSystem, System } from '../system.ts'
-import { builtFile, missingUnlessBuilt, ownVersion } from './own-program.ts'
+import { builtFile, missingUnlessBuilt } from './own-program.ts'
 import { untilServing, zookeeperVariants } from './zookeeper.ts'
 
 const ENTRY = 'cli/main.js'
@@ -28,7 +29,7 @@ export const coordinators: System = {
     return {
       record: {
         ...{ id: coordinators.id, title: coordinators.title, kind: coordinators.kind },
-        version: ownVersion(),
+        version: packageVersion(),
         replicas,
         durability: 'fdatasync of the log of a majority before a write is acknowledged',
         flags: ['everything as by default'],

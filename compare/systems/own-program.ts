@@ -1,5 +1,5 @@
-/** Finds the files of the built program that the comparison starts, and its version. */
-import { existsSync, readFileSync } from 'node:fs'
+/** Finds the files of the built program that the comparison starts. */
+import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 /** Sources run in tests alone, and Node cannot start them: then it is what the build made of them. */
@@ -10,10 +10,3 @@ export const builtFile = (path: string): string => fileURLToPath(new URL(path, B
 
 export const missingUnlessBuilt = (path: string): string | null =>
   existsSync(builtFile(path)) ? null : 'not built: npm run build'
-
-export function ownVersion(): string {
-  const { version } = JSON.parse(readFileSync(new URL('../package.json', BUILT), 'utf8')) as {
-    version: string
-  }
-  return version
-}

@@ -2,13 +2,15 @@
  * One server process of another project: started, waited for with a bound, heard when it fails, ended by its
  * pid.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { textOf } from '../process-cpu.ts'
 
 /** Debian puts servers where not every user's PATH looks. */
 export const serverPath = (): string => [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
@@ -129,12 +131,8 @@ export class PeerProcess {
 
   /** The end of its log, on lines of its own; empty where it said nothing. */
   lastWords(): string {
-    try {
-      const said = readFileSync(this.#log, 'utf8').slice(-LAST_WORDS_BYTES).trim()
-      return said === '' ? '' : `\n${said}`
-    } catch {
-      return ''
-    }
+    const said = textOf(this.#log).slice(-LAST_WORDS_BYTES).trim()
+    return said === '' ? '' : `\n${said}`
   }
 
   /** SIGKILL; returns once it is gone. */

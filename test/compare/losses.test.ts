@@ -5,7 +5,8 @@ import { countLosses, type Ending, longestStandstill } from '../../compare/losse
 import { kazoo } from '../../compare/losses/python-clients.ts'
 import { lossCells } from '../../compare/losses/run-losses.ts'
 import { openSlowLinks } from '../../compare/losses/slow-links.ts'
-import { missingUnlessBuilt, ownVersion } from '../../compare/systems/own-program.ts'
+import { missingUnlessBuilt } from '../../compare/systems/own-program.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
 import { freePorts } from '../../runtime/processes/free-ports.ts'
 import { builtEntry } from '../support/cluster.ts'
 import { withCoordinators } from '../support/coordinators.ts'
@@ -42,7 +43,7 @@ test('a row shows the median and the longest standstill', () => {
 test('Catenary itself is found where the build has put it', async () => {
   builtEntry()
   expect(missingUnlessBuilt('cli/main.js')).toBeNull()
-  expect(ownVersion()).toMatch(/^\d+\.\d+\.\d+$/)
+  expect(packageVersion()).toMatch(/^\d+\.\d+\.\d+$/)
 })
 
 test('what has not left over a slow link is lost with its sender', async () => {
