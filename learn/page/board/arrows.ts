@@ -16,15 +16,11 @@ export class Arrows {
   /** Places of messages on their way, counted with the forgotten ones. */
   readonly #places = new Map<number, number>()
 
-  get count(): number {
-    return this.#forgotten + this.#arrows.length
-  }
-
   sent({ id, from, to }: ParcelSight, words: MessageWords, sentMs: number): void {
     if (words.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
     const { plane, kind, label, routine } = words
-    this.#places.set(id, this.count)
+    this.#places.set(id, this.#forgotten + this.#arrows.length)
     this.#arrows.push({ id, from, to, plane, kind, label, sentMs, receivedMs: null, lost: false, routine })
   }
 

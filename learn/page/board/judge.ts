@@ -19,7 +19,6 @@ export class Judge {
     operations: 0,
     reason: null,
     culprits: [],
-    order: [],
     violations: [],
   }
 
@@ -46,7 +45,6 @@ export class Judge {
       operations: operations.length,
       reason: shown === undefined || shown.reason === null ? null : inPageTime(shown.reason, startUs),
       culprits: wrong === undefined ? [] : culpritsOf(wrong),
-      order: shown === undefined ? parts.flatMap(({ longestPrefix }) => longestPrefix) : shown.longestPrefix,
     }
   }
 

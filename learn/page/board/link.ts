@@ -1,6 +1,6 @@
 /** Writes a run as a text that fits into an address: its options, its actions, and how far it had come. */
 import type { TimedAction } from './action.ts'
-import { fromBase64, toBase64 } from './base64url.ts'
+import { decodeData, encodeData } from './base64url.ts'
 import { type BoardOptions, DEFAULT_OPTIONS } from './options.ts'
 import { checkActions, checkOptions, checkUntil, isWrong, type Wrong } from './validate.ts'
 
@@ -31,8 +31,7 @@ export function encodeLink({ options, actions, untilMs }: Recording): string {
     lastAfter = after ?? lastAfter
     return row
   })
-  const json = JSON.stringify([said, rows, Math.round(untilMs * 1000)])
-  return `${VERSION}.${toBase64(new TextEncoder().encode(json))}`
+  return `${VERSION}.${encodeData([said, rows, Math.round(untilMs * 1000)])}`
 }
 
 /** Reads any text that stands in an address. It never throws. */
@@ -42,13 +41,7 @@ export function decodeLink(text: string): Recording | Wrong {
   const [version, body = ''] = text.split('.', 2)
   if (version !== VERSION)
     return { error: 'This link is of another version of the page, or was cut: it must begin with “1.”.' }
-  const bytes = fromBase64(body)
-  let data: unknown = null
-  try {
-    data = bytes === null ? null : JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
-  } catch {
-    data = null
-  }
+  const data = decodeData(body)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
   return checkRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])

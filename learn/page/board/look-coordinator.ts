@@ -34,20 +34,9 @@ export function coordinatorView(
 }
 
 function raftView(raft: Raft): RaftView {
-  const { role, term, leader, last, durable, commit, snapshot, peers } = statusOf(raft)
-  return {
-    role,
-    term,
-    votedFor: raft.votedFor,
-    leader,
-    votes: 'grants' in raft.role ? [...raft.role.grants].sort() : [],
-    last,
-    durable,
-    commit,
-    snapshot: { index: snapshot.lastIndex, term: snapshot.lastTerm },
-    log: slotsOf(raft),
-    peers: peers.map(({ member, match, next }) => ({ name: member, match, next })),
-  }
+  const { role, term, leader, last, commit } = statusOf(raft)
+  const votes = 'grants' in raft.role ? [...raft.role.grants].sort() : []
+  return { role, term, votedFor: raft.votedFor, leader, votes, last, commit, log: slotsOf(raft) }
 }
 
 function slotsOf({ log, commit }: Raft): RaftSlotView[] {
@@ -90,11 +79,11 @@ export function znodeViews(tree: ZnodeTree): ZnodeView[] {
   for (const path of [...tree.nodes.keys()].sort().slice(0, ZNODES_SHOWN_MAX)) {
     const node = tree.nodes.get(path)
     if (node === undefined) continue
-    const { data, dataVersion, czxid, mzxid, ephemeralOwner } = node
+    const { data, dataVersion, mzxid, ephemeralOwner } = node
     const owner = ephemeralOwner === 0n ? null : ephemeralOwner.toString(16)
     const text =
       data === null ? '' : shortened(new TextDecoder().decode(data.subarray(0, DATA_MAX)), DATA_MAX)
-    views.push({ path, data: text, dataVersion, czxid, mzxid, owner })
+    views.push({ path, data: text, dataVersion, mzxid, owner })
   }
   return views
 }

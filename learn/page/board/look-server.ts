@@ -1,6 +1,6 @@
 /** Shows data servers in a view. */
 import { newestGiven } from '../../../chain/slot-owner.ts'
-import { chainDurableOf, durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
+import { durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
 import { positionOf } from '../../../protocol/chain-config.ts'
 import { isReserved } from '../../../protocol/collections.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
@@ -27,9 +27,9 @@ import {
 const LEASE_SHARE = 0.9
 
 export function processView(process: SimProcess): ProcessView {
-  const { name, alive, paused, life, clockRate, costUs } = process
+  const { name, alive, paused, clockRate, costUs } = process
   const state = !alive ? 'crashed' : paused ? 'paused' : 'up'
-  return { name, state, life, clockRate, slowMs: costUs / 1000 }
+  return { name, state, clockRate, slowMs: costUs / 1000 }
 }
 
 /** @param startUs - virtual time at which the visitor's time begins. */
@@ -67,7 +67,6 @@ function replicaView(replica: Replica): ReplicaView {
     leaving: selfMember(replica)?.leaving ?? false,
     last: log.last,
     durable: durableOf(replica),
-    chainDurable: chainDurableOf(replica),
     commit: log.commit.seq,
     log: logOf(replica),
     keys: keysOf(replica),

@@ -61,7 +61,6 @@ export class Looker {
       watches: watchViews(cluster),
       answers: run.session.answers.slice(-ANSWERS_SHOWN_MAX),
       caption: run.caption,
-      arrowCount: run.arrows.count,
     }
     this.#view = shared(before, next)
     return this.#view

@@ -203,15 +203,7 @@ export class Run {
   /** @returns why the action cannot be done, or null. */
   act(action: Action): string | null {
     const { cluster } = this
-    const refusal = perform(
-      {
-        cluster,
-        visitors: this.visitors,
-        session: this.session,
-        startClient: (name) => this.startClient(name),
-      },
-      action,
-    )
+    const refusal = perform(this, action)
     if (refusal !== null) return refusal
     this.actions++
     const text = actionText(action)
@@ -248,9 +240,8 @@ export class Run {
   }
 
   #notice(changed: Changed | null, handled: Handled | null): void {
-    if (handled !== null && (changed !== null || !handled.words.routine))
-      this.caption = captionOf(this.atMs, handled.parcel, handled.words)
-    else if (changed !== null) this.caption = captionOfChange(this.atMs, changed)
+    if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
+    else if (changed !== null) this.caption = captionOfChange(changed)
     else return
     this.#mattered = true
   }
@@ -318,16 +309,11 @@ export class Run {
   }
 }
 
-function captionOf(
-  atMs: number,
-  { from, to }: ParcelSight,
-  { plane, kind, label }: MessageWords,
-): CaptionView {
-  const { handler, file, paper } = handlerOf(plane, kind) ?? TIMERS.server
-  return { atMs, who: to, text: `${to} handles ${label} from ${from}`, handler, file, paper }
+function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): CaptionView {
+  return { text: `${to} handles ${label} from ${from}`, ...(handlerOf(plane, kind) ?? TIMERS.server) }
 }
 
-function captionOfChange(atMs: number, { who, by }: Changed): CaptionView {
+function captionOfChange({ who, by }: Changed): CaptionView {
   const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
-  return { atMs, who, text, ...TIMERS[by] }
+  return { text, ...TIMERS[by] }
 }

@@ -32,8 +32,6 @@ export interface BoardView {
   readonly answers: readonly ZnodeAnswerView[]
   /** The event that ran last. */
   readonly caption: CaptionView | null
-  /** Number of arrows in the space-time diagram so far. `board.arrows(fromMs, toMs)` returns them. */
-  readonly arrowCount: number
 }
 
 /** `silent`: a process on another machine that does not answer. Nothing more is known of it. */
@@ -42,8 +40,6 @@ export type ProcessState = 'up' | 'paused' | 'crashed' | 'silent'
 export interface ProcessView {
   readonly name: string
   readonly state: ProcessState
-  /** Number of its present life. */
-  readonly life: number
   /** Rate of its clock: 1.1 is a tenth too fast. */
   readonly clockRate: number
   /** Additional time for everything that it handles. 0: as fast as ever. */
@@ -85,13 +81,9 @@ export interface ReplicaView {
   /** True: the replica believes that it serves. */
   readonly serving: boolean
   readonly leaving: boolean
-  /**
-   * Positions in its log: the newest entry, the newest that survives a power cut here, the newest that it
-   * knows to be durable at all members above too, and the newest committed.
-   */
+  /** Positions in its log: the newest entry, the newest that survives a power cut, the newest committed. */
   readonly last: number
   readonly durable: number
-  readonly chainDurable: number
   readonly commit: number
   /** The newest entries of its log, oldest first: at most `LOG_SHOWN_MAX`. */
   readonly log: readonly ChainEntryView[]
@@ -143,14 +135,9 @@ export interface RaftView {
   /** Members that have voted for it in the present election. */
   readonly votes: readonly string[]
   readonly last: number
-  readonly durable: number
   readonly commit: number
-  /** The end of the log that the snapshot replaces; index 0: there is no snapshot. */
-  readonly snapshot: { readonly index: number; readonly term: number }
   /** The newest entries, oldest first: at most `LOG_SHOWN_MAX`. */
   readonly log: readonly RaftSlotView[]
-  /** The other members as the leader sees them; empty at the others. */
-  readonly peers: readonly { readonly name: string; readonly match: number; readonly next: number }[]
 }
 
 export interface RaftSlotView {
@@ -247,7 +234,6 @@ export interface ZnodeView {
   readonly path: string
   readonly data: string
   readonly dataVersion: number
-  readonly czxid: number
   readonly mzxid: number
   /** The session that owns the ephemeral, as in `SessionView.id`; null: it is not ephemeral. */
   readonly owner: string | null
@@ -276,9 +262,6 @@ export interface ZnodeAnswerView {
 }
 
 export interface CaptionView {
-  readonly atMs: number
-  /** The process in which it ran. */
-  readonly who: string
   /** A sentence such as `n2 handles append 7..9 from n1`. */
   readonly text: string
   /** The function that ran, and its place in the repository. */
@@ -337,11 +320,6 @@ export interface BoardVerdict {
    * history that was found which is not linearizable either. The page highlights them.
    */
   readonly culprits: readonly number[]
-  /**
-   * Ids of operations in an order that explains what was seen, for the points that the page draws. Where a
-   * key is not linearizable, they belong to that key.
-   */
-  readonly order: readonly number[]
   /** Broken promises of the protocol, oldest first. */
   readonly violations: readonly ViolationView[]
 }

@@ -7,58 +7,50 @@ import type { ZnodeOperation } from './action.ts'
 import { bytesText, shortened } from './value-text.ts'
 import type { ZnodeAnswerView } from './view.ts'
 
+interface Options {
+  readonly process: SimProcess
+  readonly network: Network
+  readonly coordinators: readonly string[]
+  readonly sessionTimeoutMs: number
+  readonly nowMs: () => number
+}
+
 /** The visitor's own session with the coordinators, by the real client. It begins with the first request. */
 export class VisitorSession {
   readonly answers: ZnodeAnswerView[] = []
-  readonly #process: SimProcess
-  readonly #network: Network
-  readonly #coordinators: readonly string[]
-  readonly #sessionTimeoutMs: number
-  readonly #nowMs: () => number
+  readonly #options: Options
   #session: CoordinatorClient | null = null
 
-  constructor(options: {
-    readonly process: SimProcess
-    readonly network: Network
-    readonly coordinators: readonly string[]
-    readonly sessionTimeoutMs: number
-    readonly nowMs: () => number
-  }) {
-    this.#process = options.process
-    this.#network = options.network
-    this.#coordinators = options.coordinators
-    this.#sessionTimeoutMs = options.sessionTimeoutMs
-    this.#nowMs = options.nowMs
+  constructor(options: Options) {
+    this.#options = options
   }
 
   do(operation: ZnodeOperation, text: string): void {
-    const { scheduler } = this.#process.kernel
-    const asked = { text, calledMs: this.#nowMs(), returnedMs: null, answer: null }
+    const { process, nowMs } = this.#options
+    const asked = { text, calledMs: nowMs(), returnedMs: null, answer: null }
     const place = this.answers.push(asked) - 1
     const session = this.#begun()
-    scheduler.promised()
+    process.kernel.scheduler.promised()
     void this.#ask(session, operation)
       .catch((error: unknown) => {
         if (isCoordinatorError(error)) return error.code
         throw error
       })
       .then((said) => {
-        this.answers[place] = { ...asked, returnedMs: this.#nowMs(), answer: shortened(said, 120) }
-        this.#process.note('visitor', () => `${text}: ${said}`)
+        this.answers[place] = { ...asked, returnedMs: nowMs(), answer: shortened(said, 120) }
+        process.note('visitor', () => `${text}: ${said}`)
       })
   }
 
   #begun(): CoordinatorClient {
     if (this.#session !== null) return this.#session
+    const { process, network, coordinators: servers, sessionTimeoutMs } = this.#options
     let session: CoordinatorClient | null = null
     const begin = () => {
-      session = simSession(
-        { process: this.#process, network: this.#network },
-        { servers: this.#coordinators, sessionTimeoutMs: this.#sessionTimeoutMs, renewExpired: true },
-      )
+      session = simSession({ process, network }, { servers, sessionTimeoutMs, renewExpired: true })
     }
-    if (this.#process.alive) this.#process.run(begin)
-    else this.#process.start(begin)
+    if (process.alive) process.run(begin)
+    else process.start(begin)
     if (session === null) throw new Error('the visitor has no session')
     this.#session = session
     return session
@@ -91,7 +83,7 @@ export class VisitorSession {
   #watch() {
     return {
       watch: ({ type, path }: { readonly type: string; readonly path: string }) => {
-        const atMs = this.#nowMs()
+        const atMs = this.#options.nowMs()
         this.answers.push({ text: 'watch', calledMs: atMs, returnedMs: atMs, answer: `${type} ${path}` })
       },
     }

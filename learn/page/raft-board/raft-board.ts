@@ -13,7 +13,7 @@ import type { Raft } from '../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { EMPTY_DISK, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
-import type { StageArrow, StageFrame, StageNode, StageSlot, StageTone } from '../stage/frame.ts'
+import type { Drawn, StageArrow, StageFrame, StageNode, StageSlot } from '../stage/frame.ts'
 import { captionOf, fieldsOf, labelOf } from './captions.ts'
 
 interface RaftBoardSetup {
@@ -170,18 +170,7 @@ export class RaftBoard {
     return delivered
   }
 
-  draw(
-    caption: string,
-    {
-      arrows = [],
-      tone = 'plain',
-      cites = null,
-    }: {
-      readonly arrows?: readonly StageArrow[]
-      readonly tone?: StageTone
-      readonly cites?: string | null
-    } = {},
-  ): void {
+  draw(caption: string, { arrows = [], tone = 'plain', cites = null }: Drawn = {}): void {
     const nodes = [...this.#servers.keys()].map((id) => this.#node(id))
     this.frames.push({ caption, cites, nodes, arrows, tone, operations: [] })
     for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))

@@ -17,6 +17,9 @@ export interface StageFrame {
   readonly operations: readonly StageOperation[]
 }
 
+/** The parts of a frame that a scene may name. Default: no arrows, a plain tone, and nothing cited. */
+export type Drawn = Partial<Pick<StageFrame, 'arrows' | 'tone' | 'cites'>>
+
 export type StageTone = 'plain' | 'good' | 'bad'
 
 export interface StageNode {

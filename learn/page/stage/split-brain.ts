@@ -6,15 +6,9 @@
 import type { StageFrame } from './frame.ts'
 import { arrow, plainNode, Story } from './story.ts'
 
-interface Pair {
-  primary: string
-  backup: string
-}
-
 const note = (x: string) => [`x = ${x}`]
 
-function begin(third: boolean): { readonly story: Story; readonly pair: Pair } {
-  const pair: Pair = { primary: '0', backup: '0' }
+function begin(third: boolean): Story {
   const story = new Story([
     plainNode('Ann', 'client'),
     ...(third ? [plainNode('manager', 'manager', ['1: primary A, backup B'])] : []),
@@ -30,20 +24,18 @@ function begin(third: boolean): { readonly story: Story; readonly pair: Pair } {
   )
   const first = story.call('Ann', 'put x = 1', { f: 'put', key: 'x', value: '1' })
   story.draw('Ann writes.', { arrows: [arrow('Ann', 'A', 'put x = 1'), arrow('A', 'B', 'x = 1')] })
-  pair.primary = '1'
-  pair.backup = '1'
   story.change('A', { notes: note('1') })
   story.change('B', { notes: note('1') })
   story.answer(first, {})
   story.draw('B has the write, and confirms it. A answers Ann.', {
     arrows: [arrow('B', 'A', 'ok'), arrow('A', 'Ann', 'ok')],
   })
-  return { story, pair }
+  return story
 }
 
 /** Each of the two decides alone: it takes silence for death. */
 export function splitBrain(): readonly StageFrame[] {
-  const { story } = begin(false)
+  const story = begin(false)
   story.draw(
     'The link between A and B breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
@@ -80,7 +72,7 @@ export function splitBrain(): readonly StageFrame[] {
 
 /** A third party decides, and says it to the new primary only once the old one can do no harm. */
 export function managerDecides(): readonly StageFrame[] {
-  const { story } = begin(true)
+  const story = begin(true)
   story.draw('The link between A and B breaks. Both can still reach the manager.', {
     arrows: [
       arrow('A', 'B', 'heartbeat', 'lost'),

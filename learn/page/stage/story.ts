@@ -1,5 +1,5 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
-import type { StageArrow, StageFrame, StageNode, StageOperation, StageTone } from './frame.ts'
+import type { Drawn, StageArrow, StageFrame, StageNode, StageOperation } from './frame.ts'
 
 /** How a node begins. */
 export const plainNode = (id: string, role: string, notes: readonly string[] = []): StageNode => ({
@@ -60,25 +60,8 @@ export class Story {
     }
   }
 
-  draw(
-    caption: string,
-    {
-      cites = null,
-      arrows = [],
-      tone = 'plain',
-    }: {
-      readonly cites?: string | null
-      readonly arrows?: readonly StageArrow[]
-      readonly tone?: StageTone
-    } = {},
-  ): void {
-    this.frames.push({
-      caption,
-      cites,
-      nodes: [...this.#nodes.values()],
-      arrows,
-      tone,
-      operations: [...this.#operations],
-    })
+  draw(caption: string, { arrows = [], tone = 'plain', cites = null }: Drawn = {}): void {
+    const nodes = [...this.#nodes.values()]
+    this.frames.push({ caption, cites, nodes, arrows, tone, operations: [...this.#operations] })
   }
 }

@@ -2,8 +2,10 @@
  * A run of a student's replicas (learn/grade), as frames to leaf through, and as a text that fits into an
  * address.
  */
-import { fromBase64, toBase64 } from '../board/base64url.ts'
+
+import { decodeData, encodeData } from '../board/base64url.ts'
 import type { StageArrow, StageFrame, StageNode } from './frame.ts'
+import { plainNode } from './story.ts'
 
 interface RunTrace {
   /** `lab 3, failures`. */
@@ -23,8 +25,7 @@ const TEXT_MAX = 2_000
 export function encodeTrace({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
   for (;;) {
-    const json = JSON.stringify([title, failure.slice(0, TEXT_MAX), kept])
-    const text = `${VERSION}.${toBase64(new TextEncoder().encode(json))}`
+    const text = `${VERSION}.${encodeData([title, failure.slice(0, TEXT_MAX), kept])}`
     if (text.length <= LENGTH_MAX || kept.length === 0) return text
     kept.splice(0, Math.ceil(kept.length / 4))
   }
@@ -36,14 +37,7 @@ export function decodeTrace(text: string): RunTrace | { readonly error: string }
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
   }
   if (text.length > LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
-  const bytes = fromBase64(text.slice(VERSION.length + 1))
-  if (bytes === null) return damaged
-  let data: unknown
-  try {
-    data = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
-  } catch {
-    return damaged
-  }
+  const data = decodeData(text.slice(VERSION.length + 1))
   if (!Array.isArray(data) || data.length !== 3) return damaged
   const [title, failure, steps] = data as unknown[]
   if (typeof title !== 'string' || typeof failure !== 'string' || !Array.isArray(steps)) return damaged
@@ -141,15 +135,6 @@ function namesIn(steps: readonly string[], arrows: readonly (StageArrow | null)[
 const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
 
 function nodeOf(id: string, isDown: boolean, note: string | undefined): StageNode {
-  const state = isDown ? 'down' : 'up'
-  const role = isServer(id) ? 'replica' : 'client'
-  return {
-    id,
-    role: id === 'leader' || id === 'follower' ? id : role,
-    state,
-    term: null,
-    slots: [],
-    dropped: [],
-    notes: note === undefined ? [] : [note],
-  }
+  const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
+  return { ...plainNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
 }

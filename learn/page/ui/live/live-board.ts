@@ -66,24 +66,23 @@ export function liveBoard(snapshot: LiveSnapshot, chain: string | null, moment: 
   }
 }
 
-const processView = (name: string, answers: boolean, life: number): ProcessView => ({
+const processView = (name: string, answers: boolean): ProcessView => ({
   name,
   state: answers ? 'up' : 'silent',
-  life,
   clockRate: 1,
   slowMs: 0,
 })
 
 const unknownServer = (name: string): ServerView => ({
-  ...processView(name, false, 0),
+  ...processView(name, false),
   replicas: [],
   lease: null,
 })
 
 function serverView(server: LiveServer, { atMs, leaseLengthMs }: LiveMoment): ServerView {
-  const { name, answers, incarnation, leaseMs, replicas } = server
+  const { name, answers, leaseMs, replicas } = server
   return {
-    ...processView(name, answers, incarnation),
+    ...processView(name, answers),
     replicas: replicas.map(replicaView),
     lease: leaseMs > 0 ? { untilMs: atMs + leaseMs, lengthMs: leaseLengthMs } : null,
   }
@@ -95,7 +94,6 @@ function replicaView(replica: LiveReplica): ReplicaView {
     ...{ chain, epoch, serving, last, durable, commit, waitingReads },
     role: ROLES[role] ?? raftRole(role) ?? 'outside',
     leaving: replica.leaving,
-    chainDurable: durable,
     log: slotsOf(replica),
     keys: [],
     question: null,
@@ -117,7 +115,7 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
   const { name, answers, role, term, leader, commit, lastIndex, votedFor, recentTerms, manager } = coordinator
   const raft = answers ? raftRole(role) : null
   return {
-    ...processView(name, answers, 0),
+    ...processView(name, answers),
     manages: answers && manager?.leads === true,
     raft:
       raft === null
@@ -126,10 +124,7 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
             ...{ role: raft, term, leader, votedFor, commit },
             votes: [],
             last: lastIndex,
-            durable: lastIndex,
-            snapshot: { index: 0, term: 0 },
             log: recentTerms.map((each) => ({ ...each, text: 'an entry', committed: each.index <= commit })),
-            peers: [],
           },
   }
 }
