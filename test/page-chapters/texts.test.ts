@@ -8,15 +8,14 @@ const textOf = (file: string) => readFileSync(join(GUIDE, file), 'utf8')
 
 test('sixteen chapters, numbered, each with its text', () => {
   expect(CHAPTERS.map(({ number }) => number)).toEqual(Array.from({ length: 16 }, (_, i) => i + 1))
-  for (const { id, number, file } of CHAPTERS) {
-    expect(file).toBe(`${id}.md`)
+  for (const { id, number } of CHAPTERS) {
     expect(id.startsWith(String(number).padStart(2, '0'))).toBe(true)
   }
   expect(new Set(CHAPTERS.map(({ id }) => id)).size).toBe(16)
 })
 
 describe.each(CHAPTERS)('$id', (chapter) => {
-  const text = textOf(chapter.file)
+  const text = textOf(`${chapter.id}.md`)
 
   test('the text has its title, a question, its scenarios by name, and exercises with hidden solutions', () => {
     expect(text.split('\n')[0]).toBe(`# ${chapter.number} ${chapter.title}`)
@@ -69,7 +68,7 @@ test('every link of the guide leads somewhere', () => {
 
 test('the index lists every chapter, and the lecturer is told to run what is there', () => {
   const index = textOf('README.md')
-  for (const { file } of CHAPTERS) expect(index).toContain(`](${file})`)
+  for (const { id } of CHAPTERS) expect(index).toContain(`](${id}.md)`)
   const titles = CHAPTERS.flatMap(({ scenarios }) => scenarios.map(({ title }) => title))
   const [, table = ''] = textOf('lecturer.md').split('## 80 minutes')
   const [plan = ''] = table.split('## How to ask')

@@ -6,7 +6,6 @@ export const ONE_SERVER: Chapter = {
   number: 1,
   title: 'One server',
   summary: 'One copy of the data is simple and correct, until its machine fails.',
-  file: '01-one-server.md',
   question: {
     text: 'A client writes x = 1, and the server answers ok. Then the power fails, and comes back. The client reads x. What does it find, if the server kept x in memory only?',
     choices: [

@@ -7,7 +7,6 @@ export const SPLIT_BRAIN: Chapter = {
   title: 'Primary and backup, and the split brain',
   summary:
     'Two copies are easy to keep while both servers live. The difficulty is to agree on which server has failed.',
-  file: '02-split-brain.md',
   question: {
     text: 'The link between primary A and backup B breaks. Each of them decides that the other one is dead, and continues alone. Ann writes x = 2 at A, which answers ok. After that, Bob reads x at B. What does he get?',
     choices: ['2', '1', 'no answer: B knows that it may be wrong'],

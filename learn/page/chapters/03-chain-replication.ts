@@ -10,7 +10,6 @@ export const CHAIN_REPLICATION: Chapter = {
   title: 'Chain replication',
   summary:
     'The servers stand in a line. A write enters at one end, and is safe when it has reached the other end.',
-  file: '03-chain-replication.md',
   question: {
     text: 'Two clients write x = 1 and x = 2 to both copies at the same time. After both got the answer ok, Ann reads x at A and then at B. Bob reads x at B and then at A. What can they see?',
     choices: [

@@ -67,7 +67,6 @@ export const MEMBERS_DIE: Chapter = {
   title: 'Head, middle or tail dies',
   summary:
     'In each of three cases, the remaining servers form a shorter chain that has every acknowledged write.',
-  file: '04-members-die.md',
   question: {
     text: 'The middle server of a chain of three dies while a write is on its way. The coordinators are dead as well. What happens to the write?',
     choices: [

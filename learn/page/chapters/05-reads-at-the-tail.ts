@@ -24,7 +24,6 @@ export const READS_AT_THE_TAIL: Chapter = {
   number: 5,
   title: 'Why reads only at the tail',
   summary: 'The other servers have values that may disappear again.',
-  file: '05-reads-at-the-tail.md',
   question: {
     text: 'x is 1. A write x = 2 has reached the head, and takes long to reach the other servers. Every server answers with the newest value that it has. A client reads x at the head, and after that at the tail. What does it get?',
     choices: ['2, and then 2', '2, and then 1', '1, and then 1'],

@@ -9,7 +9,6 @@ export const CLEAN_AND_DIRTY: Chapter = {
   title: 'CRAQ: clean, dirty, and the version query',
   summary:
     'Each server knows whether it may answer a read by itself. If it may not, it asks the tail one short question.',
-  file: '06-clean-and-dirty.md',
   question: {
     text: 'In CRAQ, every server answers reads, and asks another server only if it must. A write of x has passed the middle server and is not acknowledged yet. There is no write of y. Two reads reach the middle server, one of x and one of y. Which of them causes messages between servers?',
     choices: ['both', 'only the read of x', 'only the read of y', 'neither'],

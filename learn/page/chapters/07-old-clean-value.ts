@@ -41,7 +41,6 @@ export const OLD_CLEAN_VALUE: Chapter = {
   title: 'Why not the old clean value?',
   summary:
     'The clean version of a dirty key may be out of date, because the tail may have committed a newer one.',
-  file: '07-old-clean-value.md',
   question: {
     text: 'The tail has committed x = 2, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any question to the tail. A client reads x at the tail, and after that at the head, where 1 is clean and 2 is dirty. What does it get?',
     choices: ['2, and then 2', '2, and then 1', '1, and then 1', '1, and then 2'],

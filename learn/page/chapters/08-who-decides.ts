@@ -32,7 +32,6 @@ export const WHO_DECIDES: Chapter = {
   title: 'Who decides? The manager, and epochs',
   summary:
     'A separate manager decides which servers belong to the chain, and every message says to which decision it belongs.',
-  file: '08-who-decides.md',
   question: {
     text: 'The link between the head and the middle server breaks in both directions. All servers still reach the coordinators. A client writes. What happens?',
     choices: [

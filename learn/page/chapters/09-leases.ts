@@ -47,7 +47,6 @@ export const LEASES: Chapter = {
   title: 'The deposed replica, and leases',
   summary:
     'A server that was removed may not know it. It has to stop answering by itself, before the chain continues without it.',
-  file: '09-leases.md',
   question: {
     text: 'Only client 2 can still reach n2, which has been removed from the chain and does not know it. Client 1 writes x = 2, and the answer is ok. Then client 2 reads x at n2. Without leases, what does it get?',
     choices: ['2', '1', 'a refusal, because n2 is no longer a member'],

@@ -49,7 +49,6 @@ export const JOINING: Chapter = {
   number: 10,
   title: 'Joining, the handoff, and the flag serving',
   summary: 'A new server must have all data before it may answer.',
-  file: '10-joining.md',
   question: {
     text: 'n3 has copied everything, and a new configuration makes it a member. n3 knows this at once, but n1 and n2 do not know it yet. A client writes x = 3 through n1 and n2, and the answer is ok. Then a client reads x at n3, which answers reads as soon as it is a member. What does it get?',
     choices: ['3, because n3 has copied everything', '2, the value before', 'a refusal'],

@@ -21,7 +21,6 @@ export const POWER_CUTS: Chapter = {
   title: 'Power cuts and durability',
   summary:
     'Replication protects against machines that fail one by one. A power cut can stop all of them at once.',
-  file: '11-power-cuts.md',
   question: {
     text: 'x = 1 was written some time ago, and has reached a disk. A write x = 2 is acknowledged when it has arrived at every server, but is on no disk yet. Then all servers lose their power at once, and start again. What does a read return?',
     choices: ['2, because three servers had it', '1', '2, after the servers have compared their data'],

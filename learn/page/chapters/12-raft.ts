@@ -12,7 +12,6 @@ export const RAFT: Chapter = {
   number: 12,
   title: 'Raft: how the coordinators agree',
   summary: 'Raft makes several machines work like one that does not fail.',
-  file: '12-raft.md',
   question: {
     text: 'The terms in the log of S1 are 5 6 7. S2 and S3 have 5 8, and S2 has just crashed. May S1 be elected?',
     choices: [

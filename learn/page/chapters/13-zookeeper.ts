@@ -10,7 +10,6 @@ export const ZOOKEEPER: Chapter = {
   title: 'ZooKeeper: a service for coordination',
   summary:
     'ZooKeeper keeps a small tree of values. Its reads may be old, and a few guarantees make them useful.',
-  file: '13-zookeeper.md',
   question: {
     text: 'Ann sets /x to 2, and the answer is ok. Bob is connected to another member, and then reads /x. Must he get 2?',
     choices: [

@@ -54,7 +54,6 @@ export const CHAIN_OR_QUORUM: Chapter = {
   title: 'Chain or quorum? The costs',
   summary:
     'A chain passes a write from one member to the next. In a quorum, such as Raft, a leader sends it to all members at once.',
-  file: '15-chain-or-quorum.md',
   question: {
     text: 'One of three servers becomes ten times slower. It is neither the head nor the leader. How long does a write take now, in a chain and in a quorum such as Raft?',
     choices: [

@@ -63,7 +63,6 @@ export const GROWING: Chapter = {
   number: 16,
   title: 'Growing: a slot moves',
   summary: 'The old chain must stop writing a key before the new chain takes its last copy.',
-  file: '16-growing.md',
   question: {
     text: 'The key x moves to another chain, which has copied x = 1. The old head appends the entry that ends the copying. Before that entry commits, it accepts x = 2, and the client gets ok. What does a read return after the move?',
     choices: [

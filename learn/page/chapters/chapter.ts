@@ -1,5 +1,5 @@
 /**
- * One chapter of the guide, as the page's left side shows it. The text is docs/guide/<file>; the rest is
+ * One chapter of the guide, as the page's left side shows it. The text is docs/guide/<id>.md; the rest is
  * here: a question to predict, and scenarios that run with one click. The scenario that fails comes before
  * the one that is cured.
  *
@@ -19,8 +19,6 @@ export interface Chapter {
   readonly title: string
   /** One sentence, for the list of chapters. */
   readonly summary: string
-  /** The text, in docs/guide. */
-  readonly file: string
   readonly question: Question
   /** The scenarios in the order in which to run them. Never empty. */
   readonly scenarios: readonly Scenario[]

@@ -16,7 +16,7 @@ import { CHAIN_OR_QUORUM } from './15-chain-or-quorum.ts'
 import { GROWING } from './16-growing.ts'
 import type { Chapter } from './chapter.ts'
 
-/** The guide, in order. Each chapter's text is docs/guide/<file>. */
+/** The guide, in order. Each chapter's text is docs/guide/<id>.md. */
 export const CHAPTERS: readonly Chapter[] = [
   ONE_SERVER,
   SPLIT_BRAIN,

@@ -1,6 +1,5 @@
-import { Component, type ComponentChildren, type ComponentType, type ErrorInfo } from 'preact'
+import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
-import type { BoardHistory, BoardVerdict, BoardView } from '../board/view.ts'
 import { LookContext } from './figure/card.tsx'
 import { ChainChoice } from './figure/chain-choice.tsx'
 import { Figure } from './figure/figure.tsx'
@@ -15,6 +14,7 @@ import { chapterOf } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { StageView } from './guide/stage-view.tsx'
 import { BoardStops } from './guide/stop-bar.tsx'
+import { LiveView } from './live/live-view.tsx'
 import { CaptionBar } from './panels/caption-bar.tsx'
 import { Composer } from './panels/composer.tsx'
 import { KeysDialog } from './panels/keys-dialog.tsx'
@@ -27,22 +27,12 @@ import { TimeBar } from './panels/time-bar.tsx'
 import { TopBar } from './panels/top-bar.tsx'
 import { VerdictBar } from './panels/verdict-bar.tsx'
 import { Znodes } from './panels/znodes.tsx'
+import { Tabs } from './parts/tabs.tsx'
 import { RaceView } from './race/race-view.tsx'
-import { type Page, PageContext, type PageState, showsBoard, useEveryChange, usePage } from './run/page.ts'
-
-/** The view of a real cluster brings its own code; without it the page is whole, too. */
-const LIVE: Readonly<Record<string, { readonly LiveView?: ComponentType }>> = import.meta.glob(
-  './live/live-view.tsx',
-  { eager: true },
-)
-const LiveView = Object.values(LIVE)[0]?.LiveView ?? null
+import { type Page, PageContext, showsBoard, useEveryChange, usePage } from './run/page.ts'
 
 const DIALOGS = { setup: SetupDialog, share: ShareDialog, keys: KeysDialog, source: SourceDialog } as const
-const TABS: readonly (readonly [PageState['tab'], string])[] = [
-  ['space-time', 'Space and time'],
-  ['znodes', 'Znodes and sessions'],
-  ['story', 'What happened'],
-]
+const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
 
 export function App({ page }: { readonly page: Page }) {
   useEveryChange(page)
@@ -63,21 +53,14 @@ export function App({ page }: { readonly page: Page }) {
       <button type="button" class="skip" onClick={() => document.getElementById('board')?.focus()}>
         To the board
       </button>
-      {!inHall && (
-        <TopBar
-          state={page.state}
-          names={names}
-          mutant={board?.options.mutant ?? null}
-          hasLive={LiveView !== null}
-        />
-      )}
+      {!inHall && <TopBar state={page.state} names={names} mutant={board?.options.mutant ?? null} />}
       <div class={`page ${hasGuide ? 'with-guide' : ''}`}>
         {hasGuide && <Guide state={page.state} />}
         <main id="board" tabIndex={-1}>
           <Guarded>
             {lecture && route.type === 'board' && <LectureStrip />}
             {route.type === 'board' && <Notice />}
-            {route.type === 'live' && LiveView !== null ? <LiveView /> : <Middle />}
+            {route.type === 'live' ? <LiveView /> : <Middle />}
           </Guarded>
         </main>
       </div>
@@ -153,44 +136,14 @@ function Run() {
         <>
           <Composer clients={namesOf(view.clients)} servers={namesOf(view.servers)} chosen={state.client} />
           <CaptionBar caption={view.caption} />
-          <Tabs view={view} verdict={verdict} marks={history.marks} />
+          <Tabs label="more" tabs={TABS} chosen={state.tab} onChoose={(tab) => page.set({ tab })} />
+          <div class="tab" role="tabpanel">
+            {state.tab === 'space-time' && <SpaceTime view={view} verdict={verdict} />}
+            {state.tab === 'znodes' && <Znodes view={view} />}
+            {state.tab === 'story' && <Story marks={history.marks} />}
+          </div>
         </>
       )}
-    </>
-  )
-}
-
-function Tabs({
-  view,
-  verdict,
-  marks,
-}: {
-  readonly view: BoardView
-  readonly verdict: BoardVerdict
-  readonly marks: BoardHistory['marks']
-}) {
-  const page = usePage()
-  const { state } = page
-  return (
-    <>
-      <div class="tabs" role="tablist" aria-label="more">
-        {TABS.map(([tab, text]) => (
-          <button
-            key={tab}
-            type="button"
-            role="tab"
-            aria-selected={state.tab === tab}
-            onClick={() => page.set({ tab })}
-          >
-            {text}
-          </button>
-        ))}
-      </div>
-      <div class="tab" role="tabpanel">
-        {state.tab === 'space-time' && <SpaceTime view={view} verdict={verdict} />}
-        {state.tab === 'znodes' && <Znodes view={view} />}
-        {state.tab === 'story' && <Story marks={marks} />}
-      </div>
     </>
   )
 }

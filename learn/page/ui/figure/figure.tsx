@@ -36,14 +36,8 @@ interface FigureProps {
  * Coordinators above, the chain from left to right, clients beneath: of a run in this page, or of real
  * processes.
  */
-export function Figure({
-  view,
-  chain: wanted,
-  culprits = [],
-  taller = USUAL,
-  brief = false,
-  over,
-}: FigureProps) {
+export function Figure(props: FigureProps) {
+  const { view, chain: wanted, culprits = [], taller = USUAL, brief = false, over } = props
   const page = usePage()
   const { root, width } = useWidth<HTMLDivElement>()
   const config = view.configs.find(({ chain }) => chain === wanted) ?? view.configs[0] ?? null

@@ -32,16 +32,8 @@ interface MessageDotProps {
   readonly onPin: () => void
 }
 
-export function MessageDot({
-  message,
-  lines,
-  pinned,
-  lookedAt,
-  scale,
-  hold,
-  onHover,
-  onPin,
-}: MessageDotProps) {
+export function MessageDot(props: MessageDotProps) {
+  const { message, lines, pinned, lookedAt, scale, hold, onHover, onPin } = props
   const { plane, held, routine } = message
   return (
     // biome-ignore lint/a11y/useSemanticElements: there is no button inside a drawing

@@ -68,7 +68,7 @@ function ChapterPage({ chapter }: { readonly chapter: Chapter }) {
       </ol>
       <details class="reading" open={isRevealed}>
         <summary>Read the chapter{!isRevealed && ' (it contains the answer)'}</summary>
-        <ChapterText file={chapter.file} />
+        <ChapterText file={`${chapter.id}.md`} />
       </details>
     </article>
   )

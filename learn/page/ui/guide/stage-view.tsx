@@ -71,13 +71,11 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
   )
 }
 
-function Logs({
-  logs,
-  onFrames,
-}: {
+function Logs(props: {
   readonly logs: EditableLogs
   readonly onFrames: (frames: readonly StageFrame[]) => void
 }) {
+  const { logs, onFrames } = props
   const [texts, setTexts] = useState(logs.initial)
   const [error, setError] = useState<string | null>(null)
   const run = (event: Event) => {
@@ -105,7 +103,7 @@ function Logs({
         With these logs
       </button>
       {error !== null && (
-        <p role="alert" class="stage-caption bad">
+        <p role="alert" class="stage-error">
           {error}
         </p>
       )}

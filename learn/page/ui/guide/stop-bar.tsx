@@ -29,15 +29,8 @@ const nameOf = ({ chapter, slide }: Place): string =>
  * One sentence, and the buttons that lead through a slide and on to the next one. The arrow keys, a clicker
  * and Space do what the buttons do.
  */
-export function StopBar({
-  at = 0,
-  count = 1,
-  onGo,
-  playing,
-  onPlay,
-  tone = 'plain',
-  children,
-}: StopBarProps) {
+export function StopBar(props: StopBarProps) {
+  const { at = 0, count = 1, onGo, playing, onPlay, tone = 'plain', children } = props
   const page = usePage()
   const [before, after] = [slideBeside(page, -1), slideBeside(page, 1)]
   const isLast = at >= count - 1

@@ -4,13 +4,8 @@ import type { LinkFlow } from './flow.ts'
 import { shortNumber } from './short-number.ts'
 
 /** Shows how many messages a link carries a second, and how long they take. */
-export function FlowLayer({
-  flows,
-  layout,
-}: {
-  readonly flows: readonly LinkFlow[]
-  readonly layout: Layout
-}) {
+export function FlowLayer(props: { readonly flows: readonly LinkFlow[]; readonly layout: Layout }) {
+  const { flows, layout } = props
   return (
     <ul class="flows" aria-label="links of the chain">
       {flows.map((flow) => (

@@ -1,10 +1,12 @@
 /** A real cluster, as its processes tell it; they may die while it is shown. */
+
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { LiveChain, LiveSnapshot, StoryLine } from '../../serve/snapshot.ts'
+import type { LiveChain, LiveRates, LiveSnapshot, StoryLine } from '../../serve/snapshot.ts'
 import { CardPartsContext } from '../figure/card-parts.ts'
 import { ChainChoice } from '../figure/chain-choice.tsx'
 import { Figure } from '../figure/figure.tsx'
 import type { Taller } from '../figure/geometry.ts'
+import { Tabs } from '../parts/tabs.tsx'
 import { type Clock, ClockContext, usePage } from '../run/page.ts'
 import { Chart } from './chart.tsx'
 import { flowsOf, growth } from './flow.ts'
@@ -16,12 +18,12 @@ import { ActButton, LIVE_PARTS, type LiveSight, LiveSightContext } from './live-
 import { act, type LiveState, type RatePoint, useLiveStream } from './live-stream.ts'
 import { SlotMap } from './slot-map.tsx'
 
-const TABS = ['Cluster', 'Health'] as const
+const TABS = { cluster: 'Cluster', health: 'Health' }
 
 export function LiveView() {
   const page = usePage()
   const state = useLiveStream()
-  const [tab, setTab] = useState<(typeof TABS)[number]>('Cluster')
+  const [tab, setTab] = useState<keyof typeof TABS>('cluster')
   const { status, snapshot, story, points } = state
   if (status === 'alone') return <Alone />
   if (snapshot === null) return <p class="loading">The cluster is asked…</p>
@@ -35,20 +37,8 @@ export function LiveView() {
             : 'the server of this page does not answer; the picture below is old'}
         </span>
       </h2>
-      <div class="tabs" role="tablist" aria-label="pages of the live view">
-        {TABS.map((name) => (
-          <button
-            key={name}
-            type="button"
-            role="tab"
-            aria-selected={tab === name}
-            onClick={() => setTab(name)}
-          >
-            {name}
-          </button>
-        ))}
-      </div>
-      {tab === 'Health' ? (
+      <Tabs label="pages of the live view" tabs={TABS} chosen={tab} onChoose={setTab} />
+      {tab === 'health' ? (
         <HealthPage />
       ) : (
         <>
@@ -173,28 +163,20 @@ function Strangers({ strangers }: { readonly strangers: LiveSnapshot['strangers'
 
 function Charts({ points }: { readonly points: readonly RatePoint[] }) {
   const { times, rates, latencies } = useMemo(() => {
-    const all = points.map((point) => point.rates)
+    const line = (label: string, rate: keyof LiveRates) => ({
+      label,
+      colour: rate.startsWith('read') ? '--clean' : '--dirty',
+      dashed: rate.includes('P99'),
+      values: points.map((point) => point.rates?.[rate] ?? null),
+    })
     return {
       times: points.map(({ atMs }) => atMs / 1000),
-      rates: [
-        { label: 'reads', colour: '--clean', values: all.map((one) => one?.readsPerSecond ?? null) },
-        { label: 'writes', colour: '--dirty', values: all.map((one) => one?.writesPerSecond ?? null) },
-      ],
+      rates: [line('reads', 'readsPerSecond'), line('writes', 'writesPerSecond')],
       latencies: [
-        { label: 'read p50', colour: '--clean', values: all.map((one) => one?.readP50Ms ?? null) },
-        {
-          label: 'read p99',
-          colour: '--clean',
-          dashed: true,
-          values: all.map((one) => one?.readP99Ms ?? null),
-        },
-        { label: 'write p50', colour: '--dirty', values: all.map((one) => one?.writeP50Ms ?? null) },
-        {
-          label: 'write p99',
-          colour: '--dirty',
-          dashed: true,
-          values: all.map((one) => one?.writeP99Ms ?? null),
-        },
+        line('read p50', 'readP50Ms'),
+        line('read p99', 'readP99Ms'),
+        line('write p50', 'writeP50Ms'),
+        line('write p99', 'writeP99Ms'),
       ],
     }
   }, [points])

@@ -95,13 +95,11 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   )
 }
 
-function Choices({
-  options,
-  change,
-}: {
+function Choices(props: {
   readonly options: BoardOptions
   readonly change: (part: Partial<BoardOptions>) => void
 }) {
+  const { options, change } = props
   return (
     <div class="setup-choices">
       <label>

@@ -78,14 +78,15 @@ export function drawSpaceTime(canvas: HTMLCanvasElement, picture: Picture, paint
     const row = picture.rows.findIndex((each) => each.name === name)
     return row < 0 ? null : TOP + ROW * (row + 0.5)
   }
-  drawGrid(context, { width, x, picture, paint })
+  const ground = { x, y, picture, paint }
+  drawGrid(context, ground)
   context.save()
   context.beginPath()
   context.rect(LEFT, 0, width - LEFT, height)
   context.clip()
-  drawArrows(context, { x, y, picture, paint })
-  drawOperations(context, { x, y, picture, paint })
-  drawNow(context, { x, picture, paint, height })
+  drawArrows(context, ground)
+  drawOperations(context, ground)
+  drawNow(context, ground)
   context.restore()
 }
 
@@ -100,11 +101,8 @@ const ALONG_LEAST = 0.5
 const EDGE = 24
 const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 60_000]
 
-function drawGrid(
-  context: CanvasRenderingContext2D,
-  { width, x, picture, paint }: { width: number; x: (ms: number) => number; picture: Picture; paint: Paint },
-): void {
-  const { rows, span, timeText } = picture
+function drawGrid(context: CanvasRenderingContext2D, { x, picture, paint }: Ground): void {
+  const { width, rows, span, timeText } = picture
   context.textAlign = 'left'
   context.textBaseline = 'middle'
   for (const [row, { name, isDown }] of rows.entries()) {
@@ -145,13 +143,10 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }:
     const arrived = arrow.receivedMs !== null && arrow.receivedMs <= nowMs
     const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
     const whole = arrow.receivedMs ?? until
-    const share = arrived
-      ? 1
-      : whole <= arrow.sentMs
-        ? 1
-        : Math.min(0.9, (nowMs - arrow.sentMs) / (whole - arrow.sentMs))
+    const isThere = arrived || whole <= arrow.sentMs
+    const share = isThere ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (whole - arrow.sentMs))
     const [startX, endX] = [x(arrow.sentMs), x(until)]
-    const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : arrived ? 1 : share)
+    const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
     context.globalAlpha = arrow.routine ? 0.3 : 0.85
     context.strokeStyle = arrow.lost ? paint.bad : paint[arrow.plane]
     context.fillStyle = context.strokeStyle
@@ -234,10 +229,8 @@ function drawOperation(
 ): void {
   const { x, picture, paint } = ground
   if (operation.calledMs > picture.nowMs) return
-  const [startX, endX] = [
-    x(operation.calledMs),
-    x(Math.min(operation.returnedMs ?? picture.nowMs, picture.nowMs)),
-  ]
+  const startX = x(operation.calledMs)
+  const endX = x(Math.min(operation.returnedMs ?? picture.nowMs, picture.nowMs))
   const bad = picture.culprits.has(operation.id)
   const width = Math.max(3, endX - startX)
   context.fillStyle = bad ? paint.bad : operation.state === 'ok' ? paint.good : paint.soft
@@ -251,16 +244,8 @@ function drawOperation(
   context.textAlign = 'center'
 }
 
-function drawNow(
-  context: CanvasRenderingContext2D,
-  {
-    x,
-    picture,
-    paint,
-    height,
-  }: { x: (ms: number) => number; picture: Picture; paint: Paint; height: number },
-): void {
-  const { nowMs, marks } = picture
+function drawNow(context: CanvasRenderingContext2D, { x, picture, paint }: Ground): void {
+  const { height, nowMs, marks } = picture
   context.fillStyle = paint.soft
   for (const { atMs, kind } of marks) {
     if (kind === 'action') continue

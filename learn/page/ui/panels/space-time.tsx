@@ -144,9 +144,7 @@ function Tools(props: {
       <button type="button" onClick={() => onMove(-0.5)} aria-label="later" disabled={atEnd}>
         →
       </button>
-      <span class="hint">
-        {widthMs < 1000 ? `${widthMs} ms` : `${widthMs / 1000} s`} across; click to go to a moment
-      </span>
+      <span class="hint">{timeText(widthMs)} across; click to go to a moment</span>
       <Check text="heartbeats, too" on={page.state.routine} onChange={(routine) => page.set({ routine })} />
     </div>
   )

@@ -51,10 +51,9 @@ interface TopBarProps {
   /** The names of all processes, joined by spaces; empty: no run. */
   readonly names: string
   readonly mutant: MutantName | null
-  readonly hasLive: boolean
 }
 
-export const TopBar = memo(({ state, names, mutant, hasLive }: TopBarProps) => {
+export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
   const page = usePage()
   const { theme, lecture, guideOpen, route } = state
   const [next, sign] = THEMES[theme]
@@ -94,17 +93,15 @@ export const TopBar = memo(({ state, names, mutant, hasLive }: TopBarProps) => {
           </button>
         </>
       )}
-      {hasLive && (
-        <button
-          type="button"
-          aria-pressed={!onBoard}
-          onClick={() => {
-            location.hash = onBoard ? 'live' : 'board'
-          }}
-        >
-          Real cluster
-        </button>
-      )}
+      <button
+        type="button"
+        aria-pressed={!onBoard}
+        onClick={() => {
+          location.hash = onBoard ? 'live' : 'board'
+        }}
+      >
+        Real cluster
+      </button>
       {mutant !== null && (
         <p class="mutant" title={mutantText(mutant).tryThis}>
           Deliberate bug: {mutantText(mutant).bug}

@@ -1,71 +1,55 @@
 import { useState } from 'preact/hooks'
 import type { ZnodeOperation } from '../../board/action.ts'
-import type { BoardView, SessionView, WatchView, ZnodeView } from '../../board/view.ts'
+import type { BoardView } from '../../board/view.ts'
 import { Check } from '../parts/check.tsx'
 import { Field } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
 
-const Tree = memo(
-  ({
-    znodes,
-    sessions,
-  }: {
-    readonly znodes: readonly ZnodeView[]
-    readonly sessions: readonly SessionView[]
-  }) => {
-    const owners = new Map(sessions.map(({ id, who }) => [id, who ?? id]))
-    return (
-      <ul class="znodes" aria-label="znode tree">
-        {znodes.map(({ path, data, dataVersion, mzxid, owner }) => (
-          <li key={path} style={{ paddingLeft: `${Math.max(0, path.split('/').length - 2) * 1.1}rem` }}>
-            <code>{path.slice(path.lastIndexOf('/')) || '/'}</code>
-            {owner !== null && (
-              <span class="tag" title="ephemeral: it ends with its session">
-                {owners.get(owner) ?? owner}
-              </span>
-            )}
-            <span class="data">{data}</span>
-            <small>
-              v{dataVersion} · zxid {mzxid}
-            </small>
-          </li>
-        ))}
-      </ul>
-    )
-  },
-)
+const Tree = memo(({ znodes, sessions }: Pick<BoardView, 'znodes' | 'sessions'>) => {
+  const owners = new Map(sessions.map(({ id, who }) => [id, who ?? id]))
+  return (
+    <ul class="znodes" aria-label="znode tree">
+      {znodes.map(({ path, data, dataVersion, mzxid, owner }) => (
+        <li key={path} style={{ paddingLeft: `${Math.max(0, path.split('/').length - 2) * 1.1}rem` }}>
+          <code>{path.slice(path.lastIndexOf('/')) || '/'}</code>
+          {owner !== null && (
+            <span class="tag" title="ephemeral: it ends with its session">
+              {owners.get(owner) ?? owner}
+            </span>
+          )}
+          <span class="data">{data}</span>
+          <small>
+            v{dataVersion} · zxid {mzxid}
+          </small>
+        </li>
+      ))}
+    </ul>
+  )
+})
 
-const Sessions = memo(
-  ({
-    sessions,
-    watches,
-  }: {
-    readonly sessions: readonly SessionView[]
-    readonly watches: readonly WatchView[]
-  }) => (
-    <div class="sessions">
-      <h3>Sessions</h3>
-      <ul>
-        {sessions.map(({ id, timeoutMs, at, ephemerals, who }) => (
-          <li key={id}>
-            <b>{who ?? id}</b> at {at}, {timeoutMs} ms
-            {ephemerals.length > 0 && <small> holds {ephemerals.join(', ')}</small>}
-          </li>
-        ))}
-      </ul>
-      <h3>Watches</h3>
-      <ul>
-        {watches.map(({ coordinator, count }) => (
-          <li key={coordinator}>
-            {coordinator}: {count}
-          </li>
-        ))}
-      </ul>
-    </div>
-  ),
-)
+const Sessions = memo(({ sessions, watches }: Pick<BoardView, 'sessions' | 'watches'>) => (
+  <div class="sessions">
+    <h3>Sessions</h3>
+    <ul>
+      {sessions.map(({ id, timeoutMs, at, ephemerals, who }) => (
+        <li key={id}>
+          <b>{who ?? id}</b> at {at}, {timeoutMs} ms
+          {ephemerals.length > 0 && <small> holds {ephemerals.join(', ')}</small>}
+        </li>
+      ))}
+    </ul>
+    <h3>Watches</h3>
+    <ul>
+      {watches.map(({ coordinator, count }) => (
+        <li key={coordinator}>
+          {coordinator}: {count}
+        </li>
+      ))}
+    </ul>
+  </div>
+))
 
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 

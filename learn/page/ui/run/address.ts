@@ -82,18 +82,19 @@ async function openAddress(page: Page, said: string): Promise<void> {
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
   )
   if (typeof place !== 'string') return openPlace(page, place)
+  await refuse(page, place)
+}
+
+/** Says why an address cannot be opened, above a run that the visitor can use. */
+async function refuse(page: Page, reason: string): Promise<void> {
   if (page.runner.board === null) await page.runner.load(FIRST_RUN)
-  page.runner.fail(place)
+  page.runner.fail(reason)
 }
 
 /** @param scenario - the one from which the run was shared. */
 async function openRun(page: Page, text: string, scenario: Scenario | null): Promise<void> {
   const recording = Board.fromLink(text)
-  if ('error' in recording) {
-    if (page.runner.board === null) await page.runner.load(FIRST_RUN)
-    page.runner.fail(recording.error)
-    return
-  }
+  if ('error' in recording) return refuse(page, recording.error)
   page.set({ scenario, quiz: null, pinned: null, chain: null })
   const { options, untilMs, actions } = recording
   const isDone = ({ atMs }: TimedAction) => atMs <= untilMs
@@ -105,20 +106,11 @@ async function openRun(page: Page, text: string, scenario: Scenario | null): Pro
 /** Opens the link that `catenary lab grade --link` has printed. */
 async function openTrace(page: Page, text: string): Promise<void> {
   const trace = decodeTrace(text)
-  if ('error' in trace) {
-    if (page.runner.board === null) await page.runner.load(FIRST_RUN)
-    page.runner.fail(trace.error)
-    return
-  }
+  if ('error' in trace) return refuse(page, trace.error)
   const frames = traceFrames(trace)
   page.runner.pause()
   const { title, failure } = trace
   const said = { id: text, title, watch: [], outcome: failure, expect: null }
-  page.set({
-    pinned: null,
-    chain: null,
-    quiz: null,
-    picture: 0,
-    scenario: { kind: 'stage', ...said, frames: () => frames },
-  })
+  const scenario = { kind: 'stage', ...said, frames: () => frames } as const
+  page.set({ pinned: null, chain: null, quiz: null, picture: 0, scenario })
 }

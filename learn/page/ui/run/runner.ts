@@ -219,7 +219,7 @@ export class Runner {
         this.nowMs = this.history.spanMs
         this.#actScript(board)
         this.#tell(false)
-        await new Promise((resolve) => setTimeout(resolve))
+        await breathe()
       }
     }).then(() => found)
   }
