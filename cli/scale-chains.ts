@@ -1,9 +1,59 @@
-/** Says whether slots can move in a cluster, and how far they are. */
+/** Orders another number of chains, and says whether slots can move, and how far they are. */
+
+import type { CoordinatorClient } from '../client/coordinator/client.ts'
+import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { whySlotsStay } from '../coordinator/manager/slot-moves.ts'
+import { OPEN_ACL } from '../coordinator/znodes/acl.ts'
 import { isWanted } from '../protocol/cluster.ts'
-import { asChainId } from '../protocol/ids.ts'
-import type { ClusterTree } from './cluster-tree.ts'
+import { asChainId, type ChainId } from '../protocol/ids.ts'
+import { SLOT_COUNT } from '../protocol/slots.ts'
+import { PACKET_BYTES_MAX } from '../protocol/zookeeper/frames.ts'
+import { encodeRequest } from '../protocol/zookeeper/packets.ts'
+import type { Acl } from '../protocol/zookeeper/records.ts'
+import { slotOrderPath, slotOrderToJson } from '../runtime/cluster-znodes.ts'
+import { orderChains } from '../runtime/manager/chain-orders.ts'
+import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
 import { managerView } from './manager-view.ts'
+
+/**
+ * Orders that the cluster has `count` chains.
+ *
+ * @param acl - the access list that this session gives to new znodes.
+ * @returns their names.
+ * @throws the cluster cannot have so many chains, or cannot get them at once. The message names the limit.
+ */
+export async function orderChainCount(
+  client: CoordinatorClient,
+  count: number,
+  acl: readonly Acl[] = OPEN_ACL,
+): Promise<ChainId[]> {
+  const tree = await readClusterTree(client)
+  checkSlotsMayMove(tree)
+  const countMax = SLOT_COUNT - tree.removed.length
+  if (count > countMax)
+    throw new Error(
+      `a cluster has ${SLOT_COUNT} names for chains, and those of removed chains are not used again, so this one can have at most ${countMax} chains: nothing was changed`,
+    )
+  try {
+    return await orderChains(client, count)
+  } catch (error) {
+    // The coordinators do not tell how long a request may be. They close the connection if it is longer.
+    const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
+    if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
+    throw new Error(
+      `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,
+      { cause: error },
+    )
+  }
+}
+
+/** The new options and one znode for each new chain are one request. Counts the chains that fit into it. */
+function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
+  const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
+  const order = { path: slotOrderPath('order-'), data: Buffer.from(slotOrderToJson(longest)), acl, flags: 0 }
+  const orderBytes = encodeRequest(0, { type: 'create', ...order }).length
+  return Math.floor((PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
+}
 
 /** @throws slots cannot be shared out anew now. The message says why. */
 export function checkSlotsMayMove(tree: ClusterTree): void {

@@ -2,15 +2,14 @@ import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type ClusterOptions, hasFixedMembers, membersWanted } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import { orderChains } from '../../runtime/manager/chain-orders.ts'
 import { changeCluster } from '../../runtime/manager/cluster-znode.ts'
 import { UsageError } from '../arguments.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
-import { ensembleOptions, withEnsemble } from '../ensemble.ts'
+import { accessOf, ensembleOptions, withEnsemble } from '../ensemble.ts'
 import { flag, number, text } from '../option-kinds.ts'
 import { note, say } from '../output.ts'
-import { chainsUnderWay, checkSlotsMayMove } from '../scale-chains.ts'
+import { chainsUnderWay, orderChainCount } from '../scale-chains.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
 
@@ -54,10 +53,10 @@ export const scaleCommand = command({
 
 async function scaleChains(
   client: CoordinatorClient,
-  { chains, wait }: Arguments & { readonly chains: number },
+  args: Arguments & { readonly chains: number },
 ): Promise<void> {
-  checkSlotsMayMove(await readClusterTree(client))
-  const names = await orderChains(client, chains)
+  const { chains, wait } = args
+  const names = await orderChainCount(client, chains, accessOf(args).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
   say(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
   if (!wait) return say('the manager does it; `catenary slots list` shows how far it is')

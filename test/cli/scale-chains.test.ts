@@ -1,0 +1,52 @@
+/** The limits of `catenary scale --chains`. No manager runs, so the orders are given and not carried out. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { ensureFolders } from '../../runtime/manager/cluster-znode.ts'
+import { Ensemble } from '../runtime/coordinator/ensemble.ts'
+import { CLUSTER } from '../support/cluster-options.ts'
+import { fakeChain } from '../support/fake-server.ts'
+import { catenary } from './run-catenary.ts'
+
+let ensemble: Ensemble
+let client: CoordinatorClient
+let servers = ''
+
+/** The chain c0 has all slots, and c1 has been removed. */
+beforeAll(async () => {
+  ensemble = await Ensemble.start(1)
+  const { host, port } = ensemble.addressOf(1)
+  servers = `${host}:${port}`
+  client = coordinator({ servers })
+  await ensureFolders(client)
+  await client.create(PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
+  const removed = { ...fakeChain({ chain: 'c1', servers: [] }), slots: [], removed: true }
+  await client.create(chainPath('c0'), JSON.stringify(fakeChain({ chain: 'c0', servers: ['n1'] })))
+  await client.create(chainPath('c1'), JSON.stringify(removed))
+})
+
+afterAll(async () => {
+  await client?.close()
+  await ensemble?.stop()
+})
+
+const scale = (chains: number) =>
+  catenary(['scale', '--chains', String(chains), '--coordinator', servers, '--timeout', '60s'])
+
+test('the names of removed chains count against the limit', async () => {
+  const { status, stderr } = await scale(16_384)
+  expect([status, stderr]).toEqual([1, expect.stringMatching(/at most 16383 chains: nothing was changed\n$/)])
+})
+
+test('an order that is too long is refused with the number of chains that fit, and those do fit', async () => {
+  const { status, stderr } = await scale(16_383)
+  const refusal =
+    /^catenary: the order for 16382 new chains is too long .* 1048575 bytes .*: add at most (\d+) chains at a time\n$/
+  expect([status, stderr]).toEqual([1, expect.stringMatching(refusal)])
+  expect(await client.getChildren(PATHS.slotOrders)).toEqual([])
+
+  const added = Number(refusal.exec(stderr)?.[1])
+  expect(added).toBeGreaterThan(9000)
+  expect(await scale(1 + added)).toMatchObject({ status: 0 })
+  expect(await client.getChildren(PATHS.slotOrders)).toHaveLength(added)
+}, 120_000)
