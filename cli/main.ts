@@ -7,8 +7,11 @@ const SHORT = ['get', 'put', 'delete', 'del', 'incr', 'cas', 'scan']
 const PROCESSES = ['server', 'coordinator', 'manager']
 
 const first = process.argv[2] ?? ''
-if (SHORT.includes(first)) createRequire(import.meta.url)('./short-commands.cjs')
+const require = createRequire(import.meta.url)
+if (SHORT.includes(first)) require('./short-commands.cjs')
 else if (PROCESSES.includes(first)) await import(new URL('./process-commands.mjs', import.meta.url).href)
+else if (Object.hasOwn((await import('./operator-loaders.ts')).OPERATOR_LOADERS, first))
+  require('./operator-commands.cjs')
 else {
   const [{ runCommandLine }, { commandsFor }] = await Promise.all([
     import('./command-line.ts'),

@@ -1,5 +1,5 @@
-// Bundles cli/short-commands.ts and cli/process-commands.ts with what they import. Code that is imported on
-// demand, such as that for nats, gets files of its own.
+// Bundles cli/short-commands.ts, cli/operator-commands.ts and cli/process-commands.ts with what they import.
+// Code that is imported on demand, such as that for nats, gets files of its own.
 // Usage: node scripts/bundle-commands.mjs
 
 import { readdirSync, readFileSync } from 'node:fs'
@@ -13,14 +13,14 @@ const REPLACED = {
 }
 
 /** One file of CommonJS loads fastest. Between several files, calls are faster in ES modules. */
-const ENDINGS = { 'short-commands': 'cjs', 'process-commands': 'mjs' }
+const ENDINGS = { 'short-commands': 'cjs', 'operator-commands': 'cjs', 'process-commands': 'mjs' }
 
 for (const [name, ending] of Object.entries(ENDINGS))
   await build({
     cwd: join(import.meta.dirname, '..'),
     input: `cli/${name}.ts`,
     platform: 'node',
-    external: ['nats', 'cli-table3', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
+    external: ['nats', 'cli-table3', 'ioredis', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
     treeshake: { moduleSideEffects: 'no-external' },
     transform: { define: ending === 'cjs' ? { 'import.meta.resolve': 'require.resolve' } : {} },
     plugins: [
