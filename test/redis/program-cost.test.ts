@@ -1,5 +1,5 @@
 /** What one request may cost all others, however it is put together. */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -27,6 +27,18 @@ async function askAll(requests: readonly (readonly string[])[]): Promise<string>
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   for (let i = 1; i < requests.length; i++) await wire.reply()
   return wire.reply()
+}
+
+/** Replaces the wall clock and the clock of this thread's processor time, until the test ends. */
+function fakeClocks(clocks: { readonly wallMs: () => number; readonly threadMs: () => number }): void {
+  const wall = vi.spyOn(performance, 'now').mockImplementation(clocks.wallMs)
+  const own = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
+  const { threadCpuUsage } = own
+  own.threadCpuUsage = () => ({ user: 1000 * clocks.threadMs(), system: 0 })
+  onTestFinished(() => {
+    own.threadCpuUsage = threadCpuUsage
+    wall.mockRestore()
+  })
 }
 
 beforeAll(async () => {
@@ -163,21 +175,13 @@ test('a transaction cannot load scripts without end', async () => {
 
 test('slow pages end a walk, unless other replicas run the same program', () => {
   let nowMs = 0
-  vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
-  const clocks = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
-  const { threadCpuUsage } = clocks
-  clocks.threadCpuUsage = () => ({ user: 1000 * nowMs, system: 0 })
+  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
   const walk = (more: Partial<ProcedureState>) => () => {
     const space = new Space({ newestFrom: () => [], ...more } as ProcedureState)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
-  try {
-    expect(walk({})).toThrow(TOO_MUCH)
-    expect(walk({ isRepeated: true })).not.toThrow()
-  } finally {
-    clocks.threadCpuUsage = threadCpuUsage
-    vi.restoreAllMocks()
-  }
+  expect(walk({})).toThrow(TOO_MUCH)
+  expect(walk({ isRepeated: true })).not.toThrow()
 })
 
 test('the replies that the door itself makes for a transaction have a bound', async () => {
@@ -198,19 +202,11 @@ test('the replies that the door itself makes for a transaction have a bound', as
 
 test('the time of a script counts while it gets its arguments', () => {
   let nowMs = 0
-  vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 100))
-  const clocks = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
-  const { threadCpuUsage } = clocks
-  clocks.threadCpuUsage = () => ({ user: 1000 * nowMs, system: 0 })
+  fakeClocks({ wallMs: () => (nowMs += 100), threadMs: () => nowMs })
   const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
   const space = new Space({} as ProcedureState)
-  try {
-    const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
-    expect(run).toThrow('has been stopped')
-  } finally {
-    clocks.threadCpuUsage = threadCpuUsage
-    vi.restoreAllMocks()
-  }
+  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
+  expect(run).toThrow('has been stopped')
 })
 
 test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {
