@@ -15,6 +15,7 @@ import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawBody, rawTime } from '../../support/raw-body.ts'
+import { isRefused } from '../refusal.ts'
 import { chainItem, clientMessage, entry, serverMessage } from './arbitraries.ts'
 
 const batchOf = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 6 })
@@ -194,7 +195,8 @@ describe('garbage', () => {
   test('a message that is cut short anywhere', () => {
     const cut = (body: Uint8Array) => {
       for (let length = 2; length < body.length; length++)
-        expect(() => decodeBatch(body.subarray(0, length))).toThrow(CodecError)
+        if (!isRefused(() => decodeBatch(body.subarray(0, length)), CodecError))
+          expect.fail(`the first ${length} of ${body.length} bytes were accepted`)
     }
     const few = { numRuns: 150 }
     fc.assert(
@@ -215,11 +217,7 @@ describe('garbage', () => {
     const family = fc.constantFrom(1, 2, 3)
     fc.assert(
       fc.property(family, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
-        try {
-          decodeBatch(rawBody(first, rest))
-        } catch (error) {
-          if (!(error instanceof CodecError)) throw error
-        }
+        isRefused(() => decodeBatch(rawBody(first, rest)), CodecError)
       }),
       { numRuns: 10_000 },
     )
@@ -235,12 +233,7 @@ describe('garbage', () => {
     let refusals = 0
     for (let i = 0; i < 100_000; i++) {
       const body = mutate(pool[i % pool.length] ?? new Uint8Array(0), draw)
-      try {
-        decodeBatch(body)
-      } catch (error) {
-        if (!(error instanceof CodecError)) throw error
-        refusals++
-      }
+      if (isRefused(() => decodeBatch(body), CodecError)) refusals++
     }
     expect(refusals).toBeGreaterThan(50_000)
   })

@@ -13,6 +13,7 @@ import {
   encodeRequest,
   readReply,
 } from '../../../protocol/zookeeper/packets.ts'
+import { isRefused } from '../refusal.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const acl = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
@@ -246,16 +247,7 @@ function decodesOrRefuses(packet: Uint8Array, name: OpName): boolean {
     () => decodeResponse(name, readReply(packet).body),
     () => decodeNotification(readReply(packet).body),
   ]
-  let all = true
-  for (const decode of decoders) {
-    try {
-      decode()
-    } catch (error) {
-      if (!(error instanceof JuteError)) throw error
-      all = false
-    }
-  }
-  return all
+  return decoders.filter((decode) => isRefused(decode, JuteError)).length === 0
 }
 
 /** A small repeatable source of numbers below a bound. */
