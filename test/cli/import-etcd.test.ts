@@ -64,7 +64,11 @@ const put = (key: string | Buffer, value: string | Buffer, lease?: string) =>
   ask('kv/put', { key: base64(key), value: base64(value), ...(lease !== undefined && { lease }) })
 
 test('import copies all pages of keys, any bytes, and what is left of a lease', async () => {
-  await Promise.all(Array.from({ length: 1100 }, (_, i) => put(`/registry/${i}`, `${i}`)))
+  const puts = Array.from({ length: 1100 }, (_, i) => ({
+    request_put: { key: base64(`/registry/${i}`), value: base64(`${i}`) },
+  }))
+  // A transaction of etcd has at most 128 operations.
+  while (puts.length > 0) await ask('kv/txn', { success: puts.splice(0, 100) })
   await put(Buffer.from([0xff, 0]), Buffer.from([1, 0xfe]))
   await put('empty', '')
   const { ID } = await ask('lease/grant', { TTL: 1000 })
