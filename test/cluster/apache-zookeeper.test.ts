@@ -8,9 +8,11 @@ import { enterBarrier } from '../../client/recipes/double-barrier.ts'
 import { acquireLock, acquireSimpleLock } from '../../client/recipes/lock.ts'
 import { dequeue, enqueue } from '../../client/recipes/queue.ts'
 import { negotiateTimeout } from '../../coordinator/znodes/session-clock.ts'
+import { addressIn } from '../../protocol/address.ts'
 import { sessionBounds } from '../../runtime/coordinator/door-limits.ts'
 import { guardQuota } from '../../runtime/manager/quota-guard.ts'
 import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { RawClient } from '../runtime/coordinator/raw-client.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 import {
   memberAt,
@@ -118,6 +120,15 @@ async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorCli
   await simple.release()
 }
 
+/** Reads only the answer to the greeting: so short a session may end before a request is answered. */
+async function shortestSessionMs(server: string): Promise<number> {
+  const address = addressIn(server)
+  if (address === null) throw new Error(`${server} is not an address`)
+  const client = await RawClient.connect(address, { timeoutMs: 1 })
+  await client.hangUp()
+  return client.timeoutMs
+}
+
 /**
  * Leases depend on this rule (docs/OPERATIONS.md): a session ends a timeout after the *leader* has received a
  * touch. Writes through a follower are no touches, so the last one before the follower's death may not count.
@@ -130,13 +141,10 @@ test(
       const place = await leader()
       const [witnessPlace, followerPlace] = [0, 1, 2].filter((other) => other !== place)
       const witness = coordinator({ servers: addresses[witnessPlace ?? 0] ?? '', sessionTimeoutMs: 3500 })
-      const bounds = coordinator({ servers: addresses[place] ?? '', sessionTimeoutMs: 1 })
       const victim = coordinator({
         servers: addresses[followerPlace ?? 0] ?? '',
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
       })
-      await bounds.sync()
-      expect(bounds.session.timeoutMs, 'at least two ticks').toBe(2 * TICK_MS)
       await victim.create('/victim', 'alive', { ephemeral: true })
       await witness.sync()
       expect(victim.session.timeoutMs).toBe(SESSION_TIMEOUT_MS)
@@ -163,7 +171,8 @@ test(
       expect(endedAt - last).toBeLessThan(SESSION_TIMEOUT_MS + 2 * TICK_MS + 1000)
       const other = coordinator({ servers: addresses })
       await recipesThere([witness, other])
-      await Promise.all([witness, bounds, victim, other].map((client) => client.close()))
+      await Promise.all([witness, victim, other].map((client) => client.close()))
+      expect(await shortestSessionMs(addresses[place] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
     }),
 )
 
