@@ -75,6 +75,7 @@ export default defineConfig({
   test: {
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     pool: 'forks',
+    setupFiles: ['test/support/equal-bytes.ts'],
     // These limits only end what hangs. They are generous, because the machine may be busy with other things.
     testTimeout: 300_000,
     hookTimeout: 60_000,
