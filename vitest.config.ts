@@ -41,6 +41,10 @@ const LONGER = [
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []
 
+// Node.js reads all certificates of this file when it starts, which doubles the time of a short command. Only
+// the long tests reach other machines, so the processes that the others start need none of them.
+if (process.env['CATENARY_TEST_LONG'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS']
+
 /** Files that take long, and look short. */
 const LONG = /test\/(mutants|simulator\/seeds-|cluster\/(membership|power-cut|elastic))/
 
