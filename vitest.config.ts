@@ -10,6 +10,24 @@ const TIMED = [
   ...['kills*', 'coordinator*', 'apache-zookeeper'].map((name) => `test/cluster/${name}.test.ts`),
   'test/load/run-load.test.ts',
 ]
+/** Tests that only compute. They read no real clock, so no load of the machine changes their result. */
+const VIRTUAL = [
+  ...[
+    'chain',
+    'checker',
+    'coordinator',
+    'explore',
+    'page-chapters',
+    'paper',
+    'primary-backup',
+    'protocol',
+    'quorum',
+    'regressions',
+    'simulator',
+    'workload',
+  ].map((folder) => `test/${folder}/**/*.test.ts`),
+  ...['conformance/store', 'page-board/board', 'page-board/mutants'].map((name) => `test/${name}.test.ts`),
+]
 const PATIENCE = { testTimeout: 300_000, hookTimeout: 120_000 }
 
 /** Only `npm run test:long` runs these: together they take several minutes. */
@@ -46,7 +64,17 @@ const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []
 if (process.env['CATENARY_TEST_LONG'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS']
 
 /** Files that take long, and look short. */
-const LONG = /test\/(mutants|simulator\/seeds-|cluster\/(membership|power-cut|elastic))/
+const LONG = new RegExp(
+  `test/(${[
+    'mutants',
+    'regressions',
+    'simulator/seeds-',
+    'coordinator/raft/cluster',
+    'chain/random-walk',
+    'explore/move',
+    'cluster/(membership|power-cut|elastic|other-cluster|runbook)',
+  ].join('|')})`,
+)
 
 /** One that began last would leave the other core idle. */
 class LongestFirst extends BaseSequencer {
@@ -88,12 +116,28 @@ export default defineConfig({
     reporters: report ? ['default', ['json', { outputFile: report }]] : ['default'],
     projects: [
       {
+        // scripts/run-tests.mjs runs these beside all others. They get little of a busy processor there.
+        extends: true,
+        test: {
+          name: 'virtual',
+          include: VIRTUAL,
+          exclude: skipped,
+          isolate: false,
+          maxWorkers: 2,
+          // Simulations make much garbage. Threads that help to collect it cost more than they save.
+          execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
+          sequence: { groupOrder: 0 },
+          testTimeout: 900_000,
+          hookTimeout: 900_000,
+        },
+      },
+      {
         // These files leave nothing behind, so they share a process and the modules in it.
         extends: true,
         test: {
           name: 'parts',
           include: ['test/**/*.test.ts'],
-          exclude: ['test/cluster/**', ...TIMED, ...skipped],
+          exclude: ['test/cluster/**', ...VIRTUAL, ...TIMED, ...skipped],
           isolate: false,
           maxWorkers: 2,
           sequence: { groupOrder: 0 },
@@ -112,7 +156,7 @@ export default defineConfig({
         },
       },
       {
-        // They measure how long something stood still, and run alone: other load would look like a fault.
+        // They measure how long something stood still. Load of the same priority would look like a fault.
         extends: true,
         test: {
           name: 'timed',

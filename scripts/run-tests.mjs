@@ -1,0 +1,71 @@
+// Runs all tests with two processes of vitest at once. One runs the projects that depend on real time. The
+// other runs the project `virtual` at a low priority, so it gets the processor while the first one waits.
+// With arguments, it runs one vitest with these. Usage: node scripts/run-tests.mjs [arguments of vitest run]
+
+import { spawn } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const VITEST = [process.execPath, join(import.meta.dirname, '../node_modules/vitest/vitest.mjs'), 'run']
+/** Linux gives such a process a third of a normal share. With less, it would starve on a busy machine. */
+const NICENESS = '5'
+
+const running = []
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.on(signal, () => {
+    for (const child of running) child.kill(signal)
+  })
+
+const args = process.argv.slice(2)
+process.exitCode = args.length > 0 ? (await run([...VITEST, ...args])).status : await runBoth()
+
+async function runBoth() {
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-reports-'))
+  const reports = ['real.json', 'virtual.json'].map((name) => join(folder, name))
+  const [real, virtual] = await Promise.all([
+    run([...VITEST, '--project=!virtual'], { report: reports[0] }),
+    // Both would write the one file in which vitest remembers how long tests took.
+    run(['nice', '-n', NICENESS, ...VITEST, '--project=virtual', '--no-cache'], {
+      report: reports[1],
+      holdsOutput: true,
+    }),
+  ])
+  process.stdout.write(virtual.output)
+  const wanted = process.env.CATENARY_TEST_REPORT
+  if (wanted !== undefined && reports.every(existsSync))
+    writeFileSync(wanted, JSON.stringify(joinReports(reports.map((path) => JSON.parse(readFileSync(path))))))
+  rmSync(folder, { recursive: true })
+  console.log(`tests in real time ${verdictOf(real)}, tests in virtual time ${verdictOf(virtual)}`)
+  return real.status || virtual.status
+}
+
+/** Makes one JSON report of vitest out of two. Its counts are the fields whose names begin with `num`. */
+function joinReports([one, other]) {
+  const counts = Object.keys(one).filter((name) => name.startsWith('num'))
+  return {
+    ...Object.fromEntries(counts.map((name) => [name, one[name] + other[name]])),
+    startTime: Math.min(one.startTime, other.startTime),
+    success: one.success && other.success,
+    testResults: [...one.testResults, ...other.testResults],
+  }
+}
+
+function verdictOf({ status }) {
+  return status === 0 ? 'passed' : 'FAILED (see above)'
+}
+
+/** Runs a program to its end. `holdsOutput` returns its output, so that it does not mix with another one. */
+function run([program, ...words], { report = process.env.CATENARY_TEST_REPORT, holdsOutput = false } = {}) {
+  const child = spawn(program, words, {
+    env: { ...process.env, CATENARY_TEST_REPORT: report },
+    stdio: holdsOutput ? ['ignore', 'pipe', 'pipe'] : 'inherit',
+  })
+  running.push(child)
+  const chunks = []
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk) => chunks.push(chunk))
+  child.on('error', (error) => console.error(`cannot run ${program}: ${error.message}`))
+  return new Promise((resolve) => {
+    child.on('close', (status) => resolve({ status: status ?? 1, output: Buffer.concat(chunks) }))
+  })
+}
