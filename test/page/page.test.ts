@@ -99,6 +99,15 @@ describe('controls', () => {
     expect(await page.locator('.notice').allTextContents()).toEqual([])
   })
 
+  test('the answer of the coordinators to a request is shown', async () => {
+    const page = await open()
+    await press(page, 'Znodes and sessions')
+    await page.getByLabel('znode operation', { exact: true }).selectOption('get')
+    await press(page, 'Ask')
+    const answers = () => page.getByLabel('answers of the coordinators').textContent()
+    await expect.poll(() => step(page, 20).then(answers)).toMatch(/get \/mine.*: NO_NODE/)
+  })
+
   test('every choice of every menu, and every button of every dialog', async () => {
     const page = await open()
     const clicked = await page.evaluate<number>(CLICK_ALL)

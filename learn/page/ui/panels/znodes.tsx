@@ -51,6 +51,18 @@ const Sessions = memo(({ sessions, watches }: Pick<BoardView, 'sessions' | 'watc
   </div>
 ))
 
+const ANSWERS_SHOWN = 5
+
+const Answers = memo(({ answers }: Pick<BoardView, 'answers'>) => (
+  <ol class="znode-answers" aria-label="answers of the coordinators" aria-live="polite">
+    {answers.slice(-ANSWERS_SHOWN).map(({ text, calledMs, answer }) => (
+      <li key={`${calledMs} ${text}`}>
+        <code>{text}</code>: {answer ?? 'no answer yet'}
+      </li>
+    ))}
+  </ol>
+))
+
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
 function ZnodeComposer() {
@@ -99,6 +111,7 @@ export function Znodes({ view }: { readonly view: BoardView }) {
   return (
     <div class="znode-panel">
       <ZnodeComposer />
+      <Answers answers={view.answers} />
       <div class="znode-columns">
         <Tree znodes={view.znodes} sessions={view.sessions} />
         <Sessions sessions={view.sessions} watches={view.watches} />
