@@ -296,7 +296,7 @@ export function withSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog:
 export function isSameEntry(one: LogEntry, other: LogEntry | undefined): boolean {
   if (one === other) return true
   if (one.term !== other?.term || one.index !== other.index) return false
-  return one.command?.join() === other.command?.join()
+  return one.command === other.command || one.command?.join() === other.command?.join()
 }
 
 const printEntries = (entries: readonly LogEntry[]): string =>

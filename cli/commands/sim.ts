@@ -18,8 +18,8 @@ const options = {
     `Kinds of faults, comma-separated, or none; -kind means all but this one. Known: ${ALL_KINDS.join(', ')}`,
   ),
   servers: number('Data servers. Default: random for each seed'),
-  clients: numberOr(8, 'Clients of the store'),
-  chains: numberOr(2, 'Chains that share the keys'),
+  clients: number('Clients of the store. Default: 8'),
+  chains: number('Chains that share the keys. Default: 2'),
   replication: {
     choices: REPLICATIONS,
     describe: 'Replication protocol. Default: craq',
@@ -74,8 +74,8 @@ function toChoice(argv: SimArguments): SimChoice {
     if (given && argv.seed === undefined) throw new UsageError(`${name} is for one run: name its --seed`)
   return {
     options: {
-      clients: wholeWithin(argv.clients, '--clients', 1, 64),
-      chains: wholeWithin(argv.chains, '--chains', 1, 16),
+      ...(argv.clients === undefined ? {} : { clients: wholeWithin(argv.clients, '--clients', 1, 64) }),
+      ...(argv.chains === undefined ? {} : { chains: wholeWithin(argv.chains, '--chains', 1, 16) }),
       ...(argv.servers === undefined ? {} : { servers: wholeWithin(argv.servers, '--servers', 1, 16) }),
       ...(argv.replication === undefined ? {} : { replication: argv.replication }),
       ...(argv.duration === undefined

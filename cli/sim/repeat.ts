@@ -12,8 +12,8 @@ export function repeatCommand(
   const words = [`${thisProgram(process.argv[1])} sim --seed ${seed}`]
   if (options.faults !== undefined) words.push(`--faults ${options.faults.join(',') || 'none'}`)
   if (options.servers !== undefined) words.push(`--servers ${options.servers}`)
-  if (options.clients !== undefined && options.clients !== 8) words.push(`--clients ${options.clients}`)
-  if (options.chains !== undefined && options.chains !== 2) words.push(`--chains ${options.chains}`)
+  if (options.clients !== undefined) words.push(`--clients ${options.clients}`)
+  if (options.chains !== undefined) words.push(`--chains ${options.chains}`)
   if (options.replication !== undefined) words.push(`--replication ${options.replication}`)
   if (options.faultSeconds !== undefined) words.push(`--duration ${options.faultSeconds}`)
   if (planFile !== null) words.push(`--plan ${shellWord(planFile)}`)

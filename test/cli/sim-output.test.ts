@@ -12,7 +12,9 @@ test('the command that repeats a seed starts the same program', () => {
   expect(thisProgram('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
   expect(thisProgram(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
   expect(thisProgram('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
-  expect(repeatCommand(7, { faults: ['crash'], clients: 8 })).toMatch(/ sim --seed 7 --faults crash$/)
+  expect(repeatCommand(7, { faults: ['crash'], clients: 8 })).toMatch(
+    / sim --seed 7 --faults crash --clients 8$/,
+  )
 })
 
 test('a run that was shrunk is repeated with the faults that are left', () => {

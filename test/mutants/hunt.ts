@@ -46,7 +46,8 @@ async function simulate(
     faults,
   }: { readonly seeds: number; readonly from: number; readonly faults: string | undefined },
 ): Promise<Kill | null> {
-  const chosen = faults === undefined ? [] : ['--faults', faults]
+  // The number of clients is named, so that every seed has data servers.
+  const chosen = ['--clients', '8', ...(faults === undefined ? [] : ['--faults', faults])]
   const report = await reportOf<SimReport>(cli, [
     'sim',
     '--seeds',
