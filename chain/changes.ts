@@ -5,7 +5,14 @@
  * waits, and a slow asker costs it nothing.
  */
 import { partIn } from '../protocol/collections.ts'
-import type { ChangeRecord, ChangesCommand, ChangesResult, Failure, FeedMove } from '../protocol/commands.ts'
+import {
+  type ChangeRecord,
+  type ChangesCommand,
+  type ChangesResult,
+  type Failure,
+  type FeedMove,
+  STRONG_READ,
+} from '../protocol/commands.ts'
 import { type Position, versionOf } from '../protocol/entry.ts'
 import { NO_EPOCH, NO_SEQ, type RequestId, type Seq } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
@@ -37,7 +44,11 @@ export function onChanges(
   // A watch that begins now must know all chains that have slots. It would miss what goes to another one.
   const start = { type: 'scan', prefix: command.prefix, after: null, limit: 1 } as const
   const { lastMove } = command
-  const read = { request, command: lastMove === undefined ? start : { ...start, lastMove } }
+  const read = {
+    request,
+    command: lastMove === undefined ? start : { ...start, lastMove },
+    options: STRONG_READ,
+  }
   if (command.after === null && refusedForSlots(replica, read, out)) return
   if (command.after === null)
     return reply(replica, request, { type: 'changes', changes: [], next: commit }, out)

@@ -8,8 +8,8 @@ import { recommit } from './commit.ts'
 import { recallAll } from './delegations.ts'
 import type { Outbox } from './events.ts'
 import { relinkUpstream } from './link-upstream.ts'
-import { releaseParked } from './parked.ts'
-import { abandonReads, forgetQuestion } from './read-path.ts'
+import { releaseParked, takeEarly } from './parked.ts'
+import { abandonReads, forgetQuestion, onRead } from './read-path.ts'
 import { foreignKeys } from './slot-target.ts'
 import {
   isHead,
@@ -22,7 +22,7 @@ import {
   targetOf,
 } from './state.ts'
 import { isDamaged, unreadText } from './unread.ts'
-import { abandonWrites } from './write-path.ts'
+import { abandonWrites, onWrite } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain) return
@@ -44,6 +44,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   if (wasHead && !isHead(replica)) abandonWrites(replica, 'is not the head any more', out)
   forgetQuestion(replica)
   replica.slots.question = null
+  const early = takeEarly(replica)
   releaseParked(replica, out)
   placeLinks(replica, out)
   out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
@@ -54,6 +55,9 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
     abandonReads(replica, 'is leaving the chain', out)
     recallAll(replica, out)
   }
+  for (const asked of early)
+    if ('options' in asked) onRead(replica, asked, out)
+    else onWrite(replica, asked, out)
 }
 
 /**

@@ -84,7 +84,7 @@ function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Ho
   answerClean(replica, read, out, holder)
 }
 
-type Answerable = Pick<WaitingRead, 'request' | 'command'>
+type Answerable = Pick<WaitingRead, 'request' | 'command' | 'options'>
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   if (!replica.log.hasDirtyKeys) return false

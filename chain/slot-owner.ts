@@ -6,10 +6,10 @@
 import { hasMoves, lastMoveOf } from '../protocol/chain-config.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
-import { asSeq, type Key, type RequestId, type Seq } from '../protocol/ids.ts'
+import { asSeq, type Key, type Seq } from '../protocol/ids.ts'
 import { rangesHave, rangesWithout, slotOf } from '../protocol/slots.ts'
 import type { Outbox } from './events.ts'
-import { park } from './parked.ts'
+import { type ClientRequest, park, parkEarly } from './parked.ts'
 import { failure } from './refusals.ts'
 import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.ts'
 import type { Replica } from './state.ts'
@@ -63,17 +63,12 @@ function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
 export const versionGiven = (replica: Replica): Seq =>
   replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
 
-interface Request {
-  readonly request: RequestId
-  readonly command: Command
-}
-
 /**
  * Answers a request if this chain does not own all of its slots, or gives some of them up.
  *
  * @returns whether the request was taken: it was refused, or waits for the next configuration.
  */
-export function refusedForSlots(replica: Replica, asked: Request, out: Outbox): boolean {
+export function refusedForSlots(replica: Replica, asked: ClientRequest, out: Outbox): boolean {
   if (refusedAsForeign(replica, asked, out)) return true
   if (!touchesGiven(replica, asked.command)) return false
   park(replica, asked.request, notHere(replica))
@@ -81,7 +76,8 @@ export function refusedForSlots(replica: Replica, asked: Request, out: Outbox): 
 }
 
 /** Answers a request if the configuration does not give this chain all of its slots. */
-function refusedAsForeign(replica: Replica, { request, command }: Request, out: Outbox): boolean {
+function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): boolean {
+  const { request, command } = asked
   const { config } = replica
   if (config === null || !hasMoves(config)) return false
   const keys = keysOfCommand(command)
@@ -90,7 +86,7 @@ function refusedAsForeign(replica: Replica, { request, command }: Request, out: 
       ? command.lastMove !== undefined && command.lastMove !== lastMoveOf(config)
       : !keys.every((key) => rangesHave(config.slots, slotOf(key)))
   if (!isWrong) return false
-  if (areToCome(replica, keys)) park(replica, request, notHere(replica))
+  if (areToCome(replica, keys)) parkEarly(replica, asked, notHere(replica))
   else out.reply(request, notHere(replica))
   return true
 }
@@ -101,7 +97,7 @@ function refusedAsForeign(replica: Replica, { request, command }: Request, out: 
  */
 export function versionToRead(
   replica: Replica,
-  read: Request & { readonly command: ReadCommand },
+  read: Extract<ClientRequest, { command: ReadCommand }>,
   out: Outbox,
 ): Seq | null {
   if (refusedAsForeign(replica, read, out)) return null

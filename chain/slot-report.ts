@@ -10,7 +10,7 @@ import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { Outbox } from './events.ts'
 import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
-import { isTail, type Replica } from './state.ts'
+import { isHead, type Replica } from './state.ts'
 
 /** Brings this replica's part of a move to the disk, once it is whole. */
 export function keepSlots(replica: Replica, out: Outbox): void {
@@ -42,12 +42,12 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
 
 /**
  * Tells the members of the old chain that the new one holds the slots, and repeats it until the move ends.
- * The tail does it, because it is the first to know that the last page has committed.
+ * The head does it, because it is the last to report. So the old chain answers reads for as long as it can.
  */
 export function tellHeld(replica: Replica, out: Outbox): void {
   const { config, slots, nowMs, limits } = replica
   const move = config?.moving
-  if (config === null || move?.to !== replica.chain || !isTail(replica) || slots.kept?.isOnDisk !== true) {
+  if (config === null || move?.to !== replica.chain || !isHead(replica) || slots.kept?.isOnDisk !== true) {
     slots.toldHeldAt = null
     return
   }

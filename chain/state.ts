@@ -187,7 +187,7 @@ interface SlotWork {
   } | null
   /** The move of which this replica holds its whole part, and whether its disk has that. */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /** When this tail last told the old chain that its own chain holds the slots. Null: it has not. */
+  /** When this head last told the old chain that its own chain holds the slots. Null: it has not. */
   toldHeldAt: Millis | null
   /** The newest move whose new chain has said that it holds the slots. They are not read here any more. */
   heldMove: number

@@ -159,7 +159,7 @@ export type ChainMessage =
       readonly version: Seq
     }
   /**
-   * Tail of a chain that takes over slots to every member of the old chain: "all of us hold these slots, so
+   * Head of a chain that takes over slots to every member of the old chain: "all of us hold these slots, so
    * stop answering reads of them". The epoch is that of the sender's chain. A late copy does no harm.
    */
   | { readonly type: 'slots-held'; readonly epoch: Epoch; readonly move: number }

@@ -1,6 +1,6 @@
 import type { Position } from './entry.ts'
 import type { ErrorCode } from './errors.ts'
-import type { ChainId, Epoch, Key, Millis, Seq } from './ids.ts'
+import { type ChainId, type Epoch, type Key, type Millis, NO_SEQ, type Seq } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
 export interface Versioned {
@@ -139,6 +139,8 @@ export interface ReadOptions {
    */
   readonly atLeast: Seq
 }
+
+export const STRONG_READ: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
 
 /** Asks for the changes of a chain after a position. */
 export interface ChangesCommand {

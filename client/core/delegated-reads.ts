@@ -8,14 +8,12 @@
  */
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import type { ReadOptions } from '../../protocol/commands.ts'
-import { type ChainId, type Key, type Millis, NO_SEQ } from '../../protocol/ids.ts'
+import { STRONG_READ } from '../../protocol/commands.ts'
+import type { ChainId, Key, Millis } from '../../protocol/ids.ts'
 import { DRIFT_BOUND } from '../../protocol/timers.ts'
 import type { ClientOutbox, Operation, OperationResult } from './events.ts'
 import type { CachedRead, DelegationTime } from './read-cache.ts'
 import type { ClientState, Request } from './state.ts'
-
-const STRONG: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
 
 /** Returns the key of a read that may be answered by a delegation; null if it may not. */
 function keyToDelegate(operation: Operation): Key | null {
@@ -69,7 +67,7 @@ function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Mill
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const
-  out.send(server, { type: 'read', call, chain, command, options: STRONG, delegate: true })
+  out.send(server, { type: 'read', call, chain, command, options: STRONG_READ, delegate: true })
 }
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`

@@ -1,9 +1,9 @@
 /** Makes one try of a request: chooses the server, builds the message, and prepares the next try. */
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import type { ReadOptions, WriteCommand } from '../../protocol/commands.ts'
+import { STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
-import { asSeq, type ChainId, NO_SEQ, type RequestId } from '../../protocol/ids.ts'
+import { asSeq, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { ChainSession } from './chain-session.ts'
@@ -20,7 +20,6 @@ import {
   sessionOf,
 } from './state.ts'
 
-const STRONG: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
 /** The client's own requests have this id. */
 const NOBODY = 0 as RequestId
 
@@ -235,7 +234,8 @@ function messageOf(state: ClientState, request: Request, call: number): ClientMe
       chain,
       command: request.heedsMoves ? { ...command, heedsMoves: true } : command,
     }
-  const options = consistency.type === 'strong' ? STRONG : { consistency, atLeast: asSeq(session.atLeast) }
+  const options =
+    consistency.type === 'strong' ? STRONG_READ : { consistency, atLeast: asSeq(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const
   return wantsDelegation(state, operation) ? { ...read, delegate: true } : read
 }

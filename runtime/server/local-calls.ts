@@ -4,17 +4,17 @@
  */
 import { OPERATORS } from '../../protocol/access.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import type {
-  ChangesCommand,
-  ChangesResult,
-  Failure,
-  ReadCommand,
-  ReadOptions,
-  ReadResult,
-  WriteCommand,
-  WriteResult,
+import {
+  type ChangesCommand,
+  type ChangesResult,
+  type Failure,
+  type ReadCommand,
+  type ReadResult,
+  STRONG_READ,
+  type WriteCommand,
+  type WriteResult,
 } from '../../protocol/commands.ts'
-import { asRequestId, type ChainId, type Key, NO_SEQ, type RequestId } from '../../protocol/ids.ts'
+import { asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { DoorTimes, kindOfRead, kindOfWrite, type RequestKind } from './door-times.ts'
@@ -29,7 +29,6 @@ interface Waiting {
   readonly stamp: number
 }
 
-const STRONG: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
 /** Watches are not measured: they wait as long as nothing changes. */
 const UNTIMED = -1
 const NO_KEYS: readonly Key[] = []
@@ -58,8 +57,8 @@ export class LocalCalls {
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
     const host = this.#hostOf(chain, keysOfCommand(command), done)
     if (host === null) return
-    const request = this.#begin(done as Done, kindOfRead(command, STRONG.consistency))
-    host.step({ type: 'read', request, command, options: STRONG })
+    const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
+    host.step({ type: 'read', request, command, options: STRONG_READ })
   }
 
   /**

@@ -170,12 +170,14 @@ test('the word that slots are held is repeated, and that of an earlier move does
   expect(source.read([key])).toBeUndefined()
 })
 
-test('a client that knows the new map before the new chain does is not sent back meanwhile', () => {
+test('a client that knows the new map before the new chain does is served once it does, too', () => {
   const { target } = copied()
+  target.turn({ type: 'lease', untilMs: asMillis(1000) })
   target.increment(1)
+  target.read([key])
   expect(target.replies).toEqual([])
   target.configure(2, { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } })
-  expect(target.replies).toHaveLength(1)
+  expect(target.replies).toMatchObject([{ values: [{ version: 1 }] }, { type: 'written', number: 2 }])
 })
 
 test('what a successor has dropped before it heard of a move is repeated without a tick', () => {
