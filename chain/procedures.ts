@@ -18,7 +18,7 @@ export interface ProcedureState {
   /** The version of what the procedure writes. No other procedure has the same. */
   readonly seq: Seq
   readonly wallMs: Millis
-  /** Whether other replicas run the procedure, too. Then no clock may decide about its outcome. */
+  /** Whether other replicas run the procedure, too. Then only this state may decide its outcome. */
   readonly isRepeated?: true
 }
 
@@ -28,8 +28,8 @@ export interface ProcedureOutcome {
 }
 
 /**
- * Runs a procedure. It must not throw, and must depend on its arguments alone: replicas of a quorum all run
- * it, and have to agree.
+ * Runs a procedure. It must not throw. With `isRepeated` it must depend on its arguments alone: replicas of
+ * a quorum all run it, and have to agree.
  */
 export type Procedures = (call: Call, state: ProcedureState) => ProcedureOutcome
 

@@ -128,7 +128,7 @@ function readRequest(reader: FieldReader): Request {
 /** Runs a program as the host of a replica. See `Procedures`. */
 export function runProgram(call: Call, state: ProcedureState): ProcedureOutcome {
   try {
-    const program = call instanceof Program ? call : decodeProgram(call)
+    const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
       if ((state.newest(key)?.version ?? null) !== version) return { writes: [], reply: CHANGED }
     return runRequests(program, state)
@@ -139,12 +139,14 @@ export function runProgram(call: Call, state: ProcedureState): ProcedureOutcome 
   }
 }
 
-/** @throws {CodecError | ReplyError} this is no program, or one that uses other keys than it names. */
-function decodeProgram({ keys, procedure }: Call): Omit<Program, keyof Call> {
+/** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
+function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
   const reader = new FieldReader(procedure)
   const protocol = reader.byte() === 3 ? 3 : 2
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const requests = reader.list(readRequest)
+  // This comes before the keys are looked for: those of FCALL depend on the libraries that a server knows.
+  if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
   const given = new Set(keys)
   // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
@@ -152,6 +154,20 @@ function decodeProgram({ keys, procedure }: Call): Omit<Program, keyof Call> {
     throw new ReplyError('ERR a program may only use the keys that it names')
   const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
   return { requests, protocol, watched, user: grants === null ? null : { ...ANYBODY, member: false, grants } }
+}
+
+/**
+ * Refuses scripts in a program that every member of a quorum runs. The members would not agree: a script is
+ * ended by the clock, its steps and its memory depend on what its interpreter has run before, and it can see
+ * addresses.
+ *
+ * @throws {ReplyError} one of the requests is a script.
+ */
+function refuseScripts(requests: readonly Request[]): void {
+  if (requests.some(({ command }) => command.group === 'scripting'))
+    throw new ReplyError(
+      'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
+    )
 }
 
 /** Takes the replies of one program after the other. */

@@ -97,11 +97,6 @@ export class Space {
     return this.#cost
   }
 
-  /** Whether the time that this program takes may end it. */
-  get isTimed(): boolean {
-    return this.#state.isRepeated !== true
-  }
-
   /** @throws {ProgramStopped} the program has taken too long since its first page. */
   #lookAtTime(): void {
     const nowMs = performance.now()
@@ -273,7 +268,7 @@ export class Space {
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
-      if (this.isTimed) this.#lookAtTime()
+      if (!this.#state.isRepeated) this.#lookAtTime()
       const changed = [...this.#changed.keys()].filter(
         (key) => key.startsWith(prefix) && (from === null || key > from),
       )

@@ -113,8 +113,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
   } finally {
     space.spend(lua.stepsUsed / STEPS_PER_LOOKUP)
     const tookMs = performance.now() - startedAtMs
-    const costOfShort = space.isTimed ? tookMs * COST_OF_MS : 0
-    space.spend(Math.max(0, cost + (tookMs > LONG_MS ? COST_OF_LONG : costOfShort) - space.cost))
+    space.spend(Math.max(0, cost + (tookMs > LONG_MS ? COST_OF_LONG : tookMs * COST_OF_MS) - space.cost))
   }
 }
 
