@@ -48,6 +48,12 @@ describe('the members of a quorum agree', () => {
     const script = [['EVAL', "return redis.call('SET', KEYS[1], tostring({}))", '1', 'k']]
     expect(memberAfter(script).last).toEqual(memberAfter(script).last)
   })
+
+  test('if a program that only draws random members is sent as a write', () => {
+    const add = [['SADD', 'k', ...Array.from({ length: 100 }, (_, i) => `m${i}`)]]
+    const draw = [['SRANDMEMBER', 'k', '-20']]
+    expect(memberAfter(add, draw).last).toEqual(memberAfter(add, draw).last)
+  })
 })
 
 describe('a quorum', () => {

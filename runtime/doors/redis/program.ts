@@ -178,8 +178,9 @@ function runRequests(
   { requests, protocol, user }: Omit<Program, keyof Call>,
   state: ProcedureState,
 ): ProcedureOutcome {
-  const mayWrite = requests.some(({ command }) => isWrite(command))
-  const space = new Space(state, mayWrite ? 0 : Math.floor(Math.random() * 2 ** 32), user)
+  // A client can send a program as a write although it only reads. Its reply is then part of the entry.
+  const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
+  const space = new Space(state, isLogged ? 0 : Math.floor(Math.random() * 2 ** 32), user)
   replies.reset(false)
   replies.protocol = protocol
   const ends: number[] = []
