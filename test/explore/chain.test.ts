@@ -18,6 +18,11 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ],
   ['a join', { joins: 1 }, 10_000],
   ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
+  [
+    'a crash and a cut, which may leave no member with a session',
+    { members: 2, crashes: 1, lapses: 1, restarts: 1 },
+    1_000,
+  ],
 ])('every order of %s', (_, scope, states) => {
   const search = explored(new ChainModel({ ...NOTHING, ...scope }))
   expect(traceOf(search)).toBe('')

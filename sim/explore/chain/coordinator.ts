@@ -22,7 +22,7 @@ interface Registered {
   readonly holds: ServerSummary['holds']
 }
 
-interface Tree {
+export interface Tree {
   readonly config: ChainConfig
   /** Servers whose sessions live. */
   readonly servers: readonly Registered[]

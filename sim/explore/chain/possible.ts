@@ -153,8 +153,8 @@ export class Possible {
 
   /** The reason why the chain is not whole or a client is not answered; null: there is none. */
   unfinished(state: Int32Array): string | null {
-    const { config } = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
+    const tree = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
     const record = this.#parts.judge.record(at(state, this.#row.judgeAt))
-    return unfinished(config, record, new Map(this.#parts.ids.map((id, i) => [id, this.#server(state, i)])))
+    return unfinished(tree, record, new Map(this.#parts.ids.map((id, i) => [id, this.#server(state, i)])))
   }
 }

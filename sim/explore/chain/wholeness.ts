@@ -1,18 +1,20 @@
 /** Decides when a chain has nothing left to do. */
-import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
+import type { Member } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
+import type { Tree } from './coordinator.ts'
 import { READ_REQUESTS_FROM, type Record } from './judge.ts'
 import type { ServerSummary } from './server.ts'
 
 type Servers = ReadonlyMap<ServerId, ServerSummary>
 
 /** The reason why the chain is not whole or a client is not answered; null: there is none. */
-export function unfinished(config: ChainConfig, record: Record, servers: Servers): string | null {
-  const lives = (member: Member) => {
-    const server = servers.get(member.server)
-    return server?.up === true && server.incarnation === member.incarnation
-  }
-  // The chain is down, and only a restart can help.
+export function unfinished(tree: Tree, record: Record, servers: Servers): string | null {
+  const { config } = tree
+  const lives = ({ server, incarnation }: Member) =>
+    servers.get(server)?.up === true &&
+    tree.servers.some((one) => one.server === server && one.incarnation === incarnation)
+  // The chain is down, and only a restart or a new session can help. A member that runs without a session
+  // does not count: the manager cannot tell it from a dead one.
   if (!config.members.some((member) => member.serving && lives(member))) return null
   if (config.joining !== null) return `${config.joining.server} joins`
   for (const member of config.members) {
