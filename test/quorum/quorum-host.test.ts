@@ -4,7 +4,7 @@ import { OPERATORS } from '../../protocol/access.ts'
 import { RESERVED } from '../../protocol/collections.ts'
 import { asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import { encodeProgram } from '../../protocol/programs.ts'
-import { type Answer, CHAIN, NAMES, type Node, QuorumWorld } from './quorum-world.ts'
+import { type Answer, NAMES, type Node, QuorumWorld } from './quorum-world.ts'
 
 const text = (value: Uint8Array) => new TextDecoder().decode(value)
 
@@ -168,11 +168,25 @@ describe('a member that lacks what is gone', () => {
     expect(again.host.store.keyCount).toBe(0)
     expect(again.host.raft).toMatchObject({ term, commit: 0 })
     expect(again.host.raft?.log.last).toBe(0)
-    // Its writes from here on fit to what it has forgotten.
+  })
+
+  test('a restart after a torso does not return to the log that was before it', async () => {
+    const { world, leader, absent } = await leftBehind()
+    world.cutOnly(absent)
+    const term = absent.host.raft?.term
+    expect(absent.host.raft?.log.last).toBeGreaterThan(0)
+    absent.host.store.setMeta({ receivingSnapshot: true })
+    world.restart(absent.name)
+    await world.pass(200)
+    // The store is empty now, and no torso. So only the log can say that its older records are void.
+    const third = world.restart(absent.name)
+    expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
+    world.cutOnly(null)
     await world.pass(600)
-    again.host.store.setMeta({ receivingSnapshot: true })
-    const third = world.restart(name)
-    expect(third.host.raft?.term).toBeGreaterThanOrEqual(term ?? 0)
-    expect(third.host.chain).toBe(CHAIN)
+    for (const flushed of third.flushes.splice(0)) flushed()
+    await world.pass(200)
+    await put(world, leader, 'after', 'y')
+    expect(await get(world, third, 'before')).toBe('x')
+    expect(await get(world, third, 'after')).toBe('y')
   })
 })
