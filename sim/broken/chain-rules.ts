@@ -20,7 +20,7 @@ export const CHAIN_RULES = {
     replica: { ignoresLease: 'always' },
     source: {
       file: 'chain/read-path.ts',
-      find: '  leaseLives(replica) &&\n  (isTail(replica)',
+      find: '  leaseLives(replica) && (isTail(replica)',
       replace: '  (isTail(replica)',
       noticed: { by: 5, within: 30 },
     },

@@ -137,9 +137,9 @@ export const SLOT_RULES = {
   'results-not-durable': {
     rule: 'a move ends only once the old chain has the results of its writes on every disk',
     source: {
-      file: 'coordinator/manager/slot-moves.ts',
-      find: '[from, to].every(',
-      replace: '[to].every(',
+      file: 'chain/slot-report.ts',
+      find: 'return isOnDisk ? took',
+      replace: 'return isOnDisk || config?.moving?.from === chain ? took',
       noticed: { exploring: `${ALONE} --power-cuts 1` },
     },
   },
