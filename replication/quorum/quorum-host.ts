@@ -258,11 +258,12 @@ export class QuorumHost extends OutboxHost {
       case 'changes':
         return this.reply(event.request, noChangefeed(this.#self))
       case 'durable':
+        if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
         return this.#stepped((host) =>
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
       case 'store-flushed':
-        return this.#stepped(() => this.#log.stateFlushed())
+        return this.#failed ? undefined : this.#log.stateFlushed()
       case 'config':
         return this.#onConfig(event.config)
       case 'storage-failed':

@@ -16,6 +16,7 @@ export class QuorumLog implements RecordLog {
   readonly #persist: (record: LogRecord) => void
   readonly #release: (position: number) => void
   #last = 0
+  #forgetAt: number | null = null
   /**
    * A leader's states on their way to the disk, with the records that have to follow each of them. The log
    * may only say that a state has replaced it when that state is on the disk.
@@ -62,8 +63,23 @@ export class QuorumLog implements RecordLog {
     this.#release(position - 1)
   }
 
+  /**
+   * Makes the earlier records void, because the store held a torso and was emptied. Later records wait until
+   * the empty store is on the disk. Otherwise:
+   * 1. n3 takes the leader's entries from the first one on, and acknowledges them.
+   * 2. It crashes, and finds the torso again.
+   * 3. It forgets the entries that it has acknowledged.
+   */
   forget(): void {
-    this.append(FORGET, NO_BYTES)
+    this.#forgetAt = this.append(FORGET, NO_BYTES)
+    this.awaitState()
+  }
+
+  /** Returns true once, when the log is durable up to `forget`. The emptied store may be flushed then. */
+  hasForgotten(durable: number): boolean {
+    if (this.#forgetAt === null || durable < this.#forgetAt) return false
+    this.#forgetAt = null
+    return true
   }
 
   /** Reads the log after a restart, in the form of `RaftStorage`. Later records follow it. */

@@ -170,6 +170,19 @@ describe('a member that lacks what is gone', () => {
     expect(again.host.raft?.log.last).toBe(0)
   })
 
+  test('after a torso, a member promises nothing until its emptied store is on the disk', async () => {
+    const { world, absent } = await leftBehind()
+    world.cutOnly(absent)
+    absent.host.store.setMeta({ receivingSnapshot: true })
+    const { host, flushes } = world.restart(absent.name)
+    expect(flushes).toHaveLength(0) // the log has to say first that its older records are void
+    await world.pass(200)
+    expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
+    flushes.pop()?.()
+    await world.pass(200)
+    expect(host.status.receivingSnapshot).toBe(false)
+  })
+
   test('a restart after a torso does not return to the log that was before it', async () => {
     const { world, leader, absent } = await leftBehind()
     world.cutOnly(absent)
