@@ -15,8 +15,8 @@ const story = [
   slowLink(10_000, 'n2', 'n3', 20),
   ...COORDINATORS.flatMap((each) => [slowLink(11_500, each, 'n1', 75), slowLink(11_500, each, 'n2', 75)]),
   slowLink(11_900, 'n3', 'n2', 75),
-  put(12_200, 'client-1', 'x', '3'),
-  get(12_450, 'client-2', 'x', 'n3'),
+  put(12_550, 'client-1', 'x', '3'),
+  get(12_800, 'client-2', 'x', 'n3'),
   get(18_000, 'client-2', 'x', 'n3'),
 ]
 
