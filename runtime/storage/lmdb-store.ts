@@ -77,8 +77,6 @@ export interface LmdbStoreOptions {
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
 /** Keys of moving slots come in their order, so small batches share few pages, and pause clients less. */
 const COPIED_KEYS = 2048
-/** While the disk has time for it, a batch is cut with fewer keys, which pauses clients less. */
-const EARLY = { keys: 2048, afterMs: 500 }
 
 /** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -100,7 +98,6 @@ export class LmdbStore implements DurableStore {
   #writing: Promise<void> | null = null
   #lastFlush: Promise<void> = Promise.resolve()
   #sealCount = 0
-  #sealedAtMs = performance.now()
   #writtenCount = 0
   #flushedCount = 0
   #flushed = EMPTY_POSITION
@@ -381,10 +378,7 @@ export class LmdbStore implements DurableStore {
   #schedule(keys = this.#batch.keys): void {
     if (this.#failure !== null || this.#closed) return
     const { bytes, delayMs } = this.#batch
-    const { size } = this.#active.items
-    const isEarly =
-      size >= EARLY.keys && !disk.isBusy && performance.now() - this.#sealedAtMs >= EARLY.afterMs
-    if (this.#active.bytes >= bytes || size >= keys || isEarly) {
+    if (this.#active.bytes >= bytes || this.#active.items.size >= keys) {
       this.#seal()
       this.#immediate ??= setImmediate(() => {
         this.#immediate = null
@@ -408,7 +402,6 @@ export class LmdbStore implements DurableStore {
     const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
     this.#sealed.unshift({ overlay, sessions, meta: { ...this.meta, keyCount: this.#keyCount } })
     this.#sealCount++
-    this.#sealedAtMs = performance.now()
     this.#active = new Overlay()
   }
 

@@ -66,19 +66,6 @@ describe('reaching the disk', () => {
     expect(bySize).toBe(2)
   })
 
-  test('at a moderate rate of writes, a batch does not wait until it is full', async () => {
-    const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
-    const first = new Promise<number>((resolve) => {
-      const store = start({ onFlushed: ({ seq }) => resolve(seq) })
-      for (let seq = 1; seq <= 4000; seq++) {
-        clock.mockReturnValue(seq / 5)
-        store.apply(entry(seq, `k${seq}`, new Uint8Array(1)))
-      }
-    })
-    clock.mockRestore()
-    expect(await first).toBe(2500)
-  })
-
   test('flushes that overlap all resolve', async () => {
     const store = start()
     const positions = Array.from({ length: 20 }, (_, i) => {
