@@ -16,6 +16,15 @@ export function diskSpaceAt(path: string): DiskSpace {
   return { freeBytes: bavail * bsize, reserveBytes: RESERVE_BYTES }
 }
 
+/** Whether next to nothing is free. A disk that cannot be asked does not count as full. */
+export function isDiskFull(path: string): boolean {
+  try {
+    return diskSpaceAt(path).freeBytes < PROBE_BYTES
+  } catch {
+    return false
+  }
+}
+
 /** LMDB writes a quarter of this to begin a store. */
 const PROBE_BYTES = 256 * 1024
 

@@ -38,6 +38,8 @@ import {
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'
+import { asError } from '../as-error.ts'
+import { isDiskFull } from './disk-space.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 import { mergedItems, taken, visibleLayers } from './lmdb/merged-items.ts'
 import { OneAtATime } from './lmdb/one-at-a-time.ts'
@@ -454,10 +456,10 @@ export class LmdbStore implements DurableStore {
   async #fail(error: unknown): Promise<void> {
     if (this.#failure !== null) return
     const cause = await causeOf(error)
-    this.#failure = new Error(
-      `the store in ${this.#options.path} cannot be written: ${cause instanceof Error ? cause.message : String(cause)}`,
-      { cause },
-    )
+    const { path } = this.#options
+    // LMDB reports an I/O error if the disk has room for only a part of a write.
+    const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message
+    this.#failure = new Error(`the store in ${path} cannot be written: ${why}`, { cause })
     this.#options.onFailure?.(this.#failure)
   }
 

@@ -196,13 +196,16 @@ test.skipIf(!MAY_MOUNT)(
         await client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count))
       const health = await healthz()
       expect(health.status).toBe(503)
-      expect(await health.text()).toMatch(/log in .*n2.* cannot be written: ENOSPC/)
+      // The log and a batch of the store race for the last bytes.
+      expect(await health.text()).toMatch(/(log|store) in .*n2.* cannot be written: ENOSPC/)
       await untilDropped(cluster, 'n2')
       expect(cluster.process('n2').log).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
       expect((await cluster.serverStatus('n2'))?.storage).toContain('ENOSPC')
       await client.put('without n2', 'x')
 
       expect(await cluster.process('n2').stop()).toBe(0)
+      // A log that was still well has given back what it had reserved.
+      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
       execFileSync('mount', ['-o', 'remount,size=200m', disk])
       cluster.process('n2').start()

@@ -127,7 +127,7 @@ describe('a full disk', () => {
         if (seq % 10 === 0) await store.flush().catch(() => {})
       }
       expect(failures.length).toBe(1)
-      expect(failures[0]?.message).toContain('cannot be written')
+      expect(failures[0]?.message).toContain('cannot be written: ENOSPC')
       await expect(store.flush()).rejects.toThrow('cannot be written')
       for (let i = 1; i <= seq; i++) expect(store.get(asKey(`k${i}`))?.value[0]).toBe(i & 0xff)
       expect(store.keyCount).toBe(seq)
