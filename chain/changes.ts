@@ -40,22 +40,25 @@ export function onChanges(
 ): void {
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
-  const { commit } = replica.log
-  // A watch that begins now must know all chains that have slots. It would miss what goes to another one.
-  const start = { type: 'scan', prefix: command.prefix, after: null, limit: 1 } as const
-  const { lastMove } = command
-  const read = {
-    request,
-    command: lastMove === undefined ? start : { ...start, lastMove },
-    options: STRONG_READ,
-  }
-  if (command.after === null && refusedForSlots(replica, read, out)) return
-  if (command.after === null)
-    return reply(replica, request, { type: 'changes', changes: [], next: commit }, out)
+  if (command.after === null) return begin(replica, request, command, out)
   const waiting = { request, command, after: positionAt(replica, command.after), since: replica.nowMs }
   const isLate = replica.changesLookedAt >= LOOKED_AT_IN_TURN
   if (isLate) replica.changesShown = NO_SEQ
   if (isLate || !answer(replica, waiting, out)) replica.waitingChanges.push(waiting)
+}
+
+/** Tells a new watch the present position. */
+function begin(
+  replica: Replica,
+  request: RequestId,
+  { prefix, lastMove }: ChangesCommand,
+  out: Outbox,
+): void {
+  // A watch that begins now must know all chains that have slots. It would miss what goes to another one.
+  const start = { type: 'scan', prefix, after: null, limit: 1 } as const
+  const command = lastMove === undefined ? start : { ...start, lastMove }
+  if (refusedForSlots(replica, { request, command, options: STRONG_READ }, out)) return
+  reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
 }
 
 /** Clients know positions by their versions. */

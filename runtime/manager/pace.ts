@@ -36,7 +36,7 @@ export class Pace {
     const gatheredMs = this.#timers.nowMs() + (this.isUrgent ? 0 : GATHER_MS)
     if (!this.#isWoken) await this.#untilWoken(ms)
     await this.pause(gatheredMs - this.#timers.nowMs())
-    this.#isWoken = this.#isStopped
+    this.#isWoken = false
   }
 
   #untilWoken(ms: number): Promise<void> {

@@ -18,7 +18,7 @@ export interface NetworkModel {
   readonly prices?: MessagePrices
 }
 
-/** What a message costs at its two ends, in microseconds, for worlds that measure. */
+/** The cost of a message at its two ends, in microseconds. Only worlds that measure have one. */
 export interface MessagePrices {
   /** Time that the sender's network card needs for it. The latency begins after that. */
   cardUs(body: unknown): number
