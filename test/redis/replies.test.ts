@@ -23,10 +23,10 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Time passes between two requests: all times to live in the file are multiples of 20 s. */
+/** Time passes between two requests. All times to live and idle times in the file are multiples of 20 s. */
 const settled = (line: string, reply: string): string =>
-  /^TTL /.test(line)
-    ? reply.replace(/\d\d+/, (seconds) => String(20 * Math.round(Number(seconds) / 20)))
+  /^(TTL|OBJECT IDLETIME) /.test(line)
+    ? reply.replace(/(?<=^:)\d+/, (seconds) => String(20 * Math.round(Number(seconds) / 20)))
     : reply
 
 /** The replies to all requests, each under its number and text. */
