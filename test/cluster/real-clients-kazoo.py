@@ -140,10 +140,17 @@ def counters(clients):
 
 
 def barriers(clients):
-    threads, failures = in_threads(
-        [lambda b=client.DoubleBarrier("/kills/barrier", len(clients)): (b.enter(), b.leave()) for client in clients]
-    )
-    join(threads, failures)
+    came, inside = [], threading.Barrier(len(clients))
+
+    def act(client):
+        barrier = client.DoubleBarrier("/kills/barrier", len(clients))
+        came.append(client)
+        barrier.enter()
+        assert barrier.participating and len(came) == len(clients)
+        inside.wait(WAIT)  # stands for the work that the clients do together
+        barrier.leave()
+
+    join(*in_threads([lambda c=c: act(c) for c in clients]))
 
 
 def main():
