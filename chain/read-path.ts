@@ -1,7 +1,7 @@
 /**
  * Apportioned queries (CRAQ §2.3, ARCHITECTURE §3.3, §6). If its keys are clean, a strong read is answered
- * here, under a lease. If a key is dirty, the replica asks the tail what has committed; the tail knows that
- * itself. Without a lease, a barrier travels the chain like a write.
+ * here, under a lease. If a key is dirty, a replica other than the tail asks the tail what has committed.
+ * Without a lease, a barrier travels the chain like a write.
  *
  * Reads that arrive while a question is in flight share the next one. To join the one in flight would not be
  * linearizable, because its answer may be older than they are.
@@ -66,14 +66,15 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
   return refuseReadFields(command, limits)
 }
 
-/** Answers a read that has waited, or lets it wait until this turn ends and the tail is asked. */
+/** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
 export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): void {
   if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out)
   replica.waitingReads.push(read)
 }
 
 /**
- * Whether this replica answers a strong read by itself. `refuseRead` has checked before that it serves.
+ * Whether this replica may answer a strong read without asking the tail. Two more checks apply: `refuseRead`
+ * has checked that the replica serves, and `versionToRead` will check that the slots may be read here.
  * What is dirty at the tail has not committed, so the tail's clean versions are the newest committed ones.
  */
 const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
@@ -98,6 +99,7 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
 
 /**
  * Reads the clean store, which stands exactly at `commit`: an atomic snapshot of any number of keys.
+ * If the slots of the keys have moved or are moving, `versionToRead` may refuse the read or let it wait.
  *
  * @param holder - the client that may go on to answer this read by itself. Absent: nobody may.
  */
@@ -197,7 +199,7 @@ export function onVersionReply(replica: Replica, query: number, commit: Seq | nu
   if (question === null || question.id !== query || question.kind !== 'version') return
   replica.question = null
   if (commit === null || !leaseLives(replica)) {
-    // Epoch fencing without clocks (ARCHITECTURE §6).
+    // Ask again with a barrier, which relies on epochs and needs no lease (ARCHITECTURE §6).
     replica.barrierNext = true
     replica.waitingReads.unshift(...question.reads)
     return

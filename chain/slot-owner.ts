@@ -15,7 +15,7 @@ import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.
 import type { Replica } from './state.ts'
 import { committedVersion } from './version-clock.ts'
 
-/** The record by which this chain gives up slots, if it counts still. */
+/** Returns the record by which this chain gives up slots; null if that move has already ended. */
 function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
   const given = recordOf<GivenUp>(record.value)
@@ -48,8 +48,8 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
  *
  * Nobody writes these slots until every member has reported, and a member reports only after the new chain
  * has said that it holds them. So reads may go on until then. They count as reads just before the entry that
- * gives the slots up: whoever follows the changes from there still meets that entry, and learns where they go
- * on. A scan, or a read that names other slots too, has no such version.
+ * gives the slots up, so a client that follows the changes from there still meets that entry. A scan has no
+ * such version. Once that entry has committed, a read that also names other slots has none either.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   const given = newestGiven(replica)
@@ -75,7 +75,7 @@ export function refusedForSlots(replica: Replica, asked: ClientRequest, out: Out
   return true
 }
 
-/** Answers a request if the configuration does not give this chain all of its slots. */
+/** Refuses a request for slots that this chain does not own, or lets it wait if they are about to come. */
 function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): boolean {
   const { request, command } = asked
   const { config } = replica

@@ -56,7 +56,7 @@ export function tellHeld(replica: Replica, out: Outbox): void {
   out.tellChain?.(move.from, 'members', { type: 'slots-held', epoch: config.epoch, move: move.number })
 }
 
-/** Ends the reads of slots that were given up. The word of an earlier move must not begin them again. */
+/** Ends the reads of slots that were given up. A late message of an earlier move changes nothing. */
 export function onSlotsHeld({ slots }: Replica, move: number): void {
   slots.heldMove = Math.max(slots.heldMove, move)
 }

@@ -226,7 +226,7 @@ export interface Replica {
   nowMs: Millis
   wallMs: Millis
   leaseUntil: Millis
-  /** Whether this replica answers for its part of the chain. The paper calls that a replica in service. */
+  /** Whether this replica is in service, as the paper calls it. `beginServing` and `caughtUp` set it. */
   serving: boolean
   /** False from the loss of the session, or a failure of the disk, until the next incarnation. */
   alive: boolean
@@ -258,7 +258,7 @@ export interface Replica {
   changesLookedAt: number
   question: Question | null
   questions: number
-  /** Whether the next question must be a barrier, because the tail said that it may not answer. */
+  /** Whether the next question must be a barrier, because the tail declined or the lease here ended. */
   barrierNext: boolean
   /** Newest barrier of each replica that waits here for the next flush. */
   readonly barriers: Map<ServerId, number>

@@ -1,10 +1,10 @@
 /**
  * Strong reads that this client answers by itself (ARCHITECTURE §3.3). A replica that answers a read can
- * delegate the key for a while. Until then, no write of the key commits, unless the client has returned the
- * delegation first. So what the client keeps is the newest committed value, and the read is linearizable.
+ * delegate the key for a while. No write of the key commits until that time ends or the client returns the
+ * delegation. So what the client keeps is the newest committed value, and the read is linearizable.
  *
- * The client counts the time from the moment when it sent the read, and by a share less than it was told,
- * because its clock may be slow. The replica counts all of it, from a later moment.
+ * The client counts the time from the moment when it sent the read, and subtracts a tenth (`DRIFT_BOUND`),
+ * because its clock may be slow. The replica counts the whole time, from a later moment.
  */
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -102,7 +102,7 @@ export function keepDelegated(
 /**
  * Moves the end of all that this replica has delegated. What has ended already cannot come back. If a
  * `recall` was lost, a write may have committed that this client does not know of, so nothing older is
- * prolonged. What follows has another end in both cases.
+ * prolonged. In both cases, the new delegation gets a `DelegationTime` of its own.
  *
  * @returns the end; null: the answer delegates nothing, or came too late.
  */
