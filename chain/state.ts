@@ -48,9 +48,9 @@ interface UpstreamLink {
   target: Seq | null
   /** Whether the source serves. If so, reaching `target` as a member is a handoff. */
   handsOff: boolean
-  /** Whether an append has come, and with it what was durable above at the handshake. */
+  /** Whether an append has come since the handshake, so that the source's `upstreamDurable` is known. */
   told: boolean
-  /** `sentAt` of the newest append not yet echoed; -1: none. */
+  /** `sentAt` of the newest append, which every ack echoes; -1 before the first append. */
   echo: Millis
   ackedCommit: Seq
   ackedReceived: Seq

@@ -55,7 +55,7 @@ export type ChainMessage =
     }
   /**
    * Down the chain: entries after `previous`, and the least `durable` of the sender and all above it
-   * (ARCHITECTURE §3.1). Without entries it is a heartbeat.
+   * (ARCHITECTURE §3.1). Without entries it is a heartbeat, or reports a new `upstreamDurable` or `commit`.
    */
   | {
       readonly type: 'append'
@@ -64,9 +64,9 @@ export type ChainMessage =
       readonly previous: Position
       readonly entries: readonly Entry[]
       readonly upstreamDurable: Seq
-      /** The newest commit that the sender knows. Only joiners use it: members learn commits from `ack`. */
+      /** The newest commit that the sender knows. Only a receiver that does not serve yet uses it. */
       readonly commit: Seq
-      /** The sender's monotonic clock. `ack` echoes it to measure the hop. */
+      /** The sender's monotonic clock, in ms. `ack` echoes it, and the sender measures the round trip. */
       readonly sentAt: Millis
     }
   /**
