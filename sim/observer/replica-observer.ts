@@ -135,8 +135,9 @@ export class ReplicaObserver {
       replica.leaseUntil <= end,
       server.name,
       () =>
-        `its lease ends at ${replica.leaseUntil} ms; the last renewal was committed at ${renewed?.atMs} ms by its own clock, ` +
-        `for a session of ${renewed?.sessionTimeoutMs} ms`,
+        `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${end.toFixed(3)} ms: ` +
+        `its last renewal was committed at ${renewed?.atMs} ms, and a lease lasts ${1 - DRIFT_BOUND} of the ` +
+        `session timeout of ${renewed?.sessionTimeoutMs} ms`,
     )
     if (this.#expired.get(server.name) !== replica.incarnation) return
     must(

@@ -9,13 +9,18 @@ import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import { hunt, type Kill } from './hunt.ts'
 import { Workshop } from './mutate.ts'
 
+const names = (key: 'by' | 'exploring') =>
+  MUTANTS.flatMap(({ name, noticed }) => (key in noticed ? [name] : [])).join(', ')
+
 const HELP = `Leaves out one rule of the protocols after another, and lets the simulator or the exploration notice it.
 
   npm run mutants                           all rules
   npm run mutants -- no-lease-check         those whose name has this in it
   npm run mutants -- no-lease-check --keep  keeps the build, and prints the command that repeats the failure
 
-Rules: ${MUTANTS.map(({ name }) => name).join(', ')}`
+Rules that a seed notices: ${names('by')}
+
+Rules that are left to "catenary explore move", without a seed: ${names('exploring')}`
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
 const { values, positionals: words } = readCommandLine()
