@@ -13,8 +13,8 @@ import {
   type FeedMove,
   STRONG_READ,
 } from '../protocol/commands.ts'
-import { type Position, versionOf } from '../protocol/entry.ts'
-import { NO_EPOCH, NO_SEQ, type RequestId, type Seq } from '../protocol/ids.ts'
+import { versionOf } from '../protocol/entry.ts'
+import { NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
 import { failure } from './refusals.ts'
 import { shownWrites } from './shown-writes.ts'

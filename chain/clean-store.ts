@@ -1,6 +1,6 @@
 import type { Versioned } from '../protocol/commands.ts'
-import type { Entry, Origin, Position } from '../protocol/entry.ts'
-import type { Epoch, Key, Millis, RequestNumber, Seq, SessionId } from '../protocol/ids.ts'
+import type { Entry, Origin } from '../protocol/entry.ts'
+import type { Epoch, Key, Millis, Position, RequestNumber, Seq, SessionId } from '../protocol/ids.ts'
 
 /** The newest results of one client session, as replicated state. */
 export interface SessionRecord {

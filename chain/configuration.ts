@@ -9,7 +9,8 @@ import { recallAll } from './delegations.ts'
 import type { Outbox } from './events.ts'
 import { relinkUpstream } from './link-upstream.ts'
 import { releaseParked, takeEarly } from './parked.ts'
-import { abandonReads, forgetQuestion, onRead } from './read-path.ts'
+import { abandonReads, forgetQuestion } from './read-path.ts'
+import { onRead } from './read-request.ts'
 import { foreignKeys } from './slot-target.ts'
 import {
   isHead,

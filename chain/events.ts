@@ -12,10 +12,31 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../protocol/commands.ts'
-import type { Entry, Position } from '../protocol/entry.ts'
-import type { ChainId, Epoch, Incarnation, Key, Millis, RequestId, ServerId } from '../protocol/ids.ts'
-import type { Holder } from './delegations.ts'
-import type { Unread } from './unread.ts'
+import type { Entry } from '../protocol/entry.ts'
+import type {
+  ChainId,
+  Epoch,
+  Incarnation,
+  Key,
+  Millis,
+  Position,
+  RequestId,
+  Seq,
+  ServerId,
+} from '../protocol/ids.ts'
+
+/** The client that has a delegation, and its call whose reply brought it. */
+export interface Holder {
+  readonly client: string
+  readonly call: number
+}
+
+/** A message or entry that could not be read, and the reason. */
+export interface Unread {
+  /** Seq of the entry; 0: it was another message. */
+  readonly seq: Seq
+  readonly reason: string
+}
 
 /** Everything that can happen to one replica. */
 export type ReplicaEvent =
@@ -71,6 +92,9 @@ export type ReplicaEvent =
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The turn ends: what the batch has caused is sent in one piece. */
   | { readonly type: 'flush' }
+
+type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
+export type ClientRequest = Asked<'read'> | Asked<'write'>
 
 /** A record of the write-ahead log. The order counts. */
 export type LogRecord =

@@ -1,6 +1,6 @@
 import { decodeEntries, packEntries } from '../protocol/codec/entry-codec.ts'
-import { type Entry, entryBytes, type Position } from '../protocol/entry.ts'
-import { NO_EPOCH, NO_SEQ, type Seq } from '../protocol/ids.ts'
+import { type Entry, entryBytes } from '../protocol/entry.ts'
+import { NO_EPOCH, NO_SEQ, type Position, type Seq } from '../protocol/ids.ts'
 
 /** Number of entries that are packed together. */
 export const KEPT_TOGETHER = 128

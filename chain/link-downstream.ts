@@ -3,8 +3,8 @@
  * (ARCHITECTURE §4).
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { type Entry, entryBytes, type Position } from '../protocol/entry.ts'
-import { asMillis, asSeq, type Seq, type ServerId } from '../protocol/ids.ts'
+import { type Entry, entryBytes } from '../protocol/entry.ts'
+import { asMillis, asSeq, type Position, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { learnCommit } from './commit.ts'
 import type { Outbox } from './events.ts'

@@ -10,12 +10,13 @@ import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
 import { answerHeldBarriers } from './read-path.ts'
 import { persistRewrite } from './rewrite.ts'
-import { beginIncoming, settleIncoming } from './snapshot-incoming.ts'
+import { beginIncoming, settleIncoming, storePage } from './snapshot-incoming.ts'
 import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
 import { hasGivenUp, isDamaged } from './unread.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>
+type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 
 /** Forgets the handshake with the old source, and begins one with the new source if there is one. */
 export function relinkUpstream(replica: Replica, out: Outbox): void {
@@ -155,6 +156,23 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   if (mayLearn && message.commit > log.commit.seq)
     advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
   settle(replica, out)
+}
+
+export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
+  const { incoming, upstream, config } = replica
+  if (
+    incoming === null ||
+    upstream?.server !== from ||
+    upstream.attempt !== message.attempt ||
+    !upstream.linked
+  )
+    return
+  // A page is missing, so the link broke. It goes on after the last confirmed page.
+  if (message.page !== incoming.nextPage) return relinkUpstream(replica, out)
+  storePage(replica, incoming, message)
+  if (config === null) return
+  out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
+  settleIncoming(replica, out)
 }
 
 /** Takes the next step after something has become durable, linked or whole. */

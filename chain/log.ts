@@ -4,9 +4,7 @@ import {
   type Entry,
   emptyEntry,
   entryBytes,
-  type Position,
   resultBytes,
-  samePosition,
   versionOfWrite,
   type Write,
 } from '../protocol/entry.ts'
@@ -16,9 +14,11 @@ import {
   type Millis,
   NO_EPOCH,
   NO_SEQ,
+  type Position,
   type RequestNumber,
   type Seq,
   type SessionId,
+  samePosition,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { KEPT_TOGETHER, KeptEntries } from './kept-entries.ts'

@@ -3,8 +3,8 @@
 import { OPERATORS } from '../protocol/access.ts'
 import { isReserved } from '../protocol/collections.ts'
 import type { Versioned } from '../protocol/commands.ts'
-import { type Entry, type Position, versionOfWrite } from '../protocol/entry.ts'
-import type { Key, Millis, SessionId } from '../protocol/ids.ts'
+import { type Entry, versionOfWrite } from '../protocol/entry.ts'
+import type { Key, Millis, Position, SessionId } from '../protocol/ids.ts'
 import { asMillis, asSessionId, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import type {
   CleanStore,

@@ -1,20 +1,8 @@
 /** Requests that wait for the next configuration: until then, nobody can tell who serves them. */
 import type { Failure } from '../protocol/commands.ts'
-import type { Millis, RequestId } from '../protocol/ids.ts'
-import type { Outbox, ReplicaEvent } from './events.ts'
+import type { RequestId } from '../protocol/ids.ts'
+import type { ClientRequest, Outbox } from './events.ts'
 import type { Replica } from './state.ts'
-
-type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
-export type ClientRequest = Asked<'read'> | Asked<'write'>
-
-export interface ParkedRequest {
-  readonly request: RequestId
-  readonly since: Millis
-  /** Sends the client to whoever the next configuration names. Nothing has happened here. */
-  readonly answer: Failure
-  /** Set if the next configuration is expected to let this replica serve the request. */
-  readonly again?: ClientRequest
-}
 
 export function park(replica: Replica, request: RequestId, answer: Failure): void {
   replica.parked.push({ request, since: replica.nowMs, answer })

@@ -12,59 +12,13 @@ import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
 import type { Key, Seq, ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { learnCommit, recommit } from './commit.ts'
-import { delegate, type Holder } from './delegations.ts'
-import type { Outbox, ReplicaEvent } from './events.ts'
+import { delegate } from './delegations.ts'
+import type { Holder, Outbox } from './events.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
-import { failure, refuseReadFields } from './refusals.ts'
+import { failure } from './refusals.ts'
 import { ownKeys, versionToRead } from './slot-owner.ts'
 import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
-import { holdsToken, weakRead } from './weak-reads.ts'
-
-export function onRead(
-  replica: Replica,
-  read: Omit<Extract<ReplicaEvent, { type: 'read' }>, 'type'>,
-  out: Outbox,
-): void {
-  const refusal = refuseRead(replica, read.command)
-  if (refusal !== null) return out.reply(read.request, refusal)
-  const { request, command, options } = read
-  const strong = options.consistency.type === 'strong'
-  if (strong && replica.tailReadsOnly && !isTail(replica)) return out.reply(request, notTheTail(replica))
-  // Nearly every read takes this path, so it allocates nothing but the answer.
-  if (strong && mayAnswerHere(replica, command)) return answerHere(replica, read, out, read.holder)
-  const waiting: WaitingRead = { request, command, options, since: replica.nowMs }
-  if (strong) return strongRead(replica, waiting, out)
-  if (!holdsToken(replica, options.atLeast)) {
-    replica.behindReads.push(waiting)
-    return
-  }
-  weakRead(replica, waiting, out)
-}
-
-/** The client has an old map (Chain Replication §2). */
-const notTheTail = ({ self, chain }: Replica): Failure =>
-  failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
-
-export function refuseRead(replica: Replica, command: ReadCommand): Failure | null {
-  const { limits } = replica
-  const member = selfMember(replica)
-  if (!replica.serving || member === null || member.leaving) {
-    return failure(
-      'NOT_SERVING',
-      `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
-    )
-  }
-  const waiting =
-    replica.waitingReads.length + replica.behindReads.length + (replica.question?.reads.length ?? 0)
-  if (waiting >= limits.waitingReadsMax) {
-    return failure(
-      'OVERLOADED',
-      `${replica.self}: ${waiting} reads of ${replica.chain} wait; try again later`,
-    )
-  }
-  return refuseReadFields(command, limits)
-}
 
 /** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
 export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): void {
@@ -77,10 +31,10 @@ export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): vo
  * has checked that the replica serves, and `versionToRead` will check that the slots may be read here.
  * What is dirty at the tail has not committed, so the tail's clean versions are the newest committed ones.
  */
-const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
+export const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
   leaseLives(replica) && (isTail(replica) || !touchesDirty(replica, command))
 
-function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
+export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   replica.counters.localReads++
   answerClean(replica, read, out, holder)
 }

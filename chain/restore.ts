@@ -1,11 +1,19 @@
 /** Recovery makes a replica's state again from its write-ahead log and its store. */
-import { type Entry, emptyEntry, type Position, samePosition } from '../protocol/entry.ts'
-import { asMillis, asSeq, type Epoch, NO_EPOCH, NO_SEQ, type Seq } from '../protocol/ids.ts'
+import { type Entry, emptyEntry } from '../protocol/entry.ts'
+import {
+  asMillis,
+  asSeq,
+  type Epoch,
+  NO_EPOCH,
+  NO_SEQ,
+  type Position,
+  type Seq,
+  samePosition,
+} from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
-import type { LogRecord, Outbox } from './events.ts'
+import type { LogRecord, Outbox, Unread } from './events.ts'
 import { persistRewrite } from './rewrite.ts'
 import type { Replica } from './state.ts'
-import type { Unread } from './unread.ts'
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
 

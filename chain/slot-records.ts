@@ -4,8 +4,8 @@
  */
 import { asReserved, GRAVES, isReserved, partIn, partsIn } from '../protocol/collections.ts'
 import type { FeedMove } from '../protocol/commands.ts'
-import type { Entry, Position } from '../protocol/entry.ts'
-import type { ChainId, Epoch, Key, Seq } from '../protocol/ids.ts'
+import type { Entry } from '../protocol/entry.ts'
+import type { ChainId, Epoch, Key, Position, Seq } from '../protocol/ids.ts'
 import { type SlotRange, slotOf } from '../protocol/slots.ts'
 
 /** Names the slots that the chain has given up, until the map gives them to another chain. */

@@ -3,8 +3,8 @@
  */
 import { lastMoveOf } from '../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
-import { type Entry, type Position, versionOfWrite } from '../protocol/entry.ts'
-import { asKey, asMillis, asSeq, type Key, type ServerId } from '../protocol/ids.ts'
+import { type Entry, versionOfWrite } from '../protocol/entry.ts'
+import { asKey, asMillis, asSeq, type Key, type Position, type ServerId } from '../protocol/ids.ts'
 import { rangesHave, type SlotRange } from '../protocol/slots.ts'
 import type { Outbox } from './events.ts'
 import { newestGiven, versionGiven } from './slot-owner.ts'

@@ -3,12 +3,11 @@
  * 14).
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { NO_EPOCH, NO_SEQ, type ServerId } from '../protocol/ids.ts'
+import { NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
-import { relinkUpstream } from './link-upstream.ts'
 import { persistRewrite } from './rewrite.ts'
 import { withPart } from './snapshot-outgoing.ts'
-import type { Replica } from './state.ts'
+import type { IncomingSnapshot, Replica } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
@@ -43,26 +42,13 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
  * the link brings it before every entry that committed after the reading, and the store skips a write that is
  * older than the version it has. So the entries, applied over the pages, end in the source's state.
  */
-export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
-  const { incoming, upstream, config } = replica
-  if (
-    incoming === null ||
-    upstream?.server !== from ||
-    upstream.attempt !== message.attempt ||
-    !upstream.linked
-  )
-    return
-  // the link broke: go on after the last confirmed page
-  if (message.page !== incoming.nextPage) return relinkUpstream(replica, out)
+export function storePage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
   for (const item of message.items) replica.store.putSnapshotItem(item)
   for (const part of message.sessions)
     replica.store.putSnapshotSession(withPart(replica.store.session(part.session), part))
   incoming.nextPage++
   incoming.progressAt = replica.nowMs
   if (message.done) incoming.upTo = message.upTo
-  if (config === null) return
-  out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
-  settleIncoming(replica, out)
 }
 
 /** Flushes the store once all pages are in and the entries that complete them are applied. */

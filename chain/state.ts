@@ -10,7 +10,6 @@ import {
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { ChangesCommand, Failure, ReadCommand, ReadOptions, WriteResult } from '../protocol/commands.ts'
-import type { Position } from '../protocol/entry.ts'
 import {
   asMillis,
   asSeq,
@@ -19,6 +18,7 @@ import {
   type Key,
   type Millis,
   NO_SEQ,
+  type Position,
   type RequestId,
   type Seq,
   type ServerId,
@@ -26,12 +26,11 @@ import {
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import type { CleanStore } from './clean-store.ts'
-import { Delegations } from './delegations.ts'
+import { Delegations } from './delegation-table.ts'
+import type { ClientRequest, Unread } from './events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
-import type { ParkedRequest } from './parked.ts'
 import { noProcedures, type Procedures } from './procedures.ts'
-import type { Unread } from './unread.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
 interface UpstreamLink {
@@ -148,6 +147,16 @@ export interface WaitingRead {
   readonly command: ReadCommand
   readonly options: ReadOptions
   readonly since: Millis
+}
+
+/** A request that waits for the next configuration (see `parked.ts`). */
+interface ParkedRequest {
+  readonly request: RequestId
+  readonly since: Millis
+  /** Sends the client to whoever the next configuration names. Nothing has happened here. */
+  readonly answer: Failure
+  /** Set if the next configuration is expected to let this replica serve the request. */
+  readonly again?: ClientRequest
 }
 
 /** A question for changes after a position, whose asker has seen everything up to there. */

@@ -13,21 +13,29 @@ import type { Outbox, ReplicaEvent } from './events.ts'
 import { onTick } from './housekeeping.ts'
 import { reportLeft } from './leaving.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
-import { onAppend, onLinkAccept, relinkUpstream, requestLink, sendAck, settle } from './link-upstream.ts'
+import {
+  onAppend,
+  onLinkAccept,
+  onSnapshotPage,
+  relinkUpstream,
+  requestLink,
+  sendAck,
+  settle,
+} from './link-upstream.ts'
 import {
   askNext,
   onBarrier,
   onBarrierReply,
-  onRead,
   onVersionQuery,
   onVersionReply,
   passBarriers,
   takeBackQuestion,
 } from './read-path.ts'
+import { onRead } from './read-request.ts'
 import { keepSlots, onSlotsHeld, tellHeld, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
 import { askForSlots, onSlotsPage } from './slot-target.ts'
-import { onSnapshotPage, onStoreFlushed } from './snapshot-incoming.ts'
+import { onStoreFlushed } from './snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './snapshot-outgoing.ts'
 import { isJoiner, type Replica, selfMember } from './state.ts'
 import { noteUnread } from './unread.ts'

@@ -1,16 +1,9 @@
 /**
  * Messages and entries that this replica cannot read. They must not be sent again for ever without a way out.
  */
-import { NO_SEQ, type Seq, type ServerId } from '../protocol/ids.ts'
-import type { Outbox } from './events.ts'
+import { NO_SEQ, type ServerId } from '../protocol/ids.ts'
+import type { Outbox, Unread } from './events.ts'
 import type { Replica } from './state.ts'
-
-/** A message or entry that could not be read, and the reason. */
-export interface Unread {
-  /** Seq of the entry; 0: it was another message. */
-  readonly seq: Seq
-  readonly reason: string
-}
 
 /**
  * Notes something unreadable. It may arrive whole the next time, so the first failure only breaks the link.

@@ -4,9 +4,8 @@
  * only grows. So the versions of a key never go back, and a client's session tokens and positions count in
  * versions.
  */
-import type { Position } from '../protocol/entry.ts'
 import { versionOf } from '../protocol/entry.ts'
-import { asSeq, type Seq } from '../protocol/ids.ts'
+import { asSeq, type Position, type Seq } from '../protocol/ids.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 import type { Replica } from './state.ts'
 

@@ -5,9 +5,8 @@
  */
 import { type CollectionType, isRoot, partIn, rootOf } from '../protocol/collections.ts'
 import type { ChangeRecord, ChangesCommand, ChangesResult, FeedMove } from '../protocol/commands.ts'
-import type { Position } from '../protocol/entry.ts'
 import { ERRORS, StoreError } from '../protocol/errors.ts'
-import { asMillis, asSeq, type ChainId, type Key, NO_EPOCH } from '../protocol/ids.ts'
+import { asMillis, asSeq, type ChainId, type Key, NO_EPOCH, type Position } from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
 import type { ReadPage, ScanMap } from './scan.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'

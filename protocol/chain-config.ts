@@ -1,7 +1,15 @@
-import type { ChainId, Epoch, Incarnation, ServerId } from './ids.ts'
-import { asChainId, asEpoch, asIncarnation, asServerId } from './ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asServerId,
+  type ChainId,
+  type Epoch,
+  type Incarnation,
+  isNodeId,
+  type ServerId,
+} from './ids.ts'
 import { SLOT_COUNT, type SlotRange } from './slots.ts'
-import { isNodeId } from './transport.ts'
 
 /** One replica's place in a configuration. */
 export interface Member {

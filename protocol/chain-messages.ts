@@ -1,7 +1,7 @@
 import type { ChainConfig } from './chain-config.ts'
 import type { Versioned } from './commands.ts'
-import type { Entry, Origin, Position } from './entry.ts'
-import type { ChainId, Epoch, Incarnation, Key, Millis, Seq, SessionId } from './ids.ts'
+import type { Entry, Origin } from './entry.ts'
+import type { ChainId, Epoch, Incarnation, Key, Millis, Position, Seq, SessionId } from './ids.ts'
 
 /**
  * Everything that replicas of one chain say to each other. Each message carries its sender's epoch. If that

@@ -1,6 +1,5 @@
-import type { Position } from './entry.ts'
 import type { ErrorCode } from './errors.ts'
-import { type ChainId, type Epoch, type Key, type Millis, NO_SEQ, type Seq } from './ids.ts'
+import { type ChainId, type Epoch, type Key, type Millis, NO_SEQ, type Position, type Seq } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
 export interface Versioned {

@@ -85,14 +85,6 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
   sessions: null,
 })
 
-/** Identifies a place in the log. `{epoch: 0, seq: 0}` is the place before the first entry. */
-export interface Position {
-  readonly epoch: Epoch
-  readonly seq: Seq
-}
-
-export const samePosition = (a: Position, b: Position) => a.epoch === b.epoch && a.seq === b.seq
-
 /** Returns the approximate size of an entry in memory, for bounds. */
 export function entryBytes(entry: Entry): number {
   let bytes = 120 + 8 * (entry.copied?.length ?? 0)

@@ -51,3 +51,16 @@ export const asRequestId = (n: number) => n as RequestId
 export const NO_SEQ = asSeq(0)
 /** The epoch before the first configuration. */
 export const NO_EPOCH = asEpoch(0)
+
+/** Identifies a place in the log. `{epoch: 0, seq: 0}` is the place before the first entry. */
+export interface Position {
+  readonly epoch: Epoch
+  readonly seq: Seq
+}
+
+export const samePosition = (a: Position, b: Position) => a.epoch === b.epoch && a.seq === b.seq
+
+const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
+
+/** Whether an id is safe in every transport. A dot, a blank, `*` or `>` would change a NATS subject. */
+export const isNodeId = (id: string): boolean => NODE_ID.test(id)

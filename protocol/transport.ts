@@ -2,6 +2,7 @@
 
 import type { Principal } from './access.ts'
 import { StoreError } from './errors.ts'
+import { isNodeId } from './ids.ts'
 
 const MEBIBYTE = 1024 * 1024
 
@@ -102,11 +103,6 @@ export interface TransportEvents {
    */
   onProtocolError?(remote: string, reason: string): void
 }
-
-const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
-
-/** Whether an id is safe in every transport. A dot, a blank, `*` or `>` would change a NATS subject. */
-export const isNodeId = (id: string): boolean => NODE_ID.test(id)
 
 /** @throws {StoreError} `BAD_ARGUMENT`: a name that some transport could not carry. */
 export function checkNodeName(what: 'cluster' | 'node', name: string): void {

@@ -17,10 +17,10 @@ import {
   asIncarnation,
   asServerId,
   type ChainId,
+  isNodeId,
   type ServerId,
 } from '../protocol/ids.ts'
 import { joinRanges, SLOT_COUNT } from '../protocol/slots.ts'
-import { isNodeId } from '../protocol/transport.ts'
 
 export const TREE = '/catenary'
 

@@ -1,5 +1,5 @@
 import { FrameError } from '../protocol/frame.ts'
-import { isNodeId } from '../protocol/transport.ts'
+import { isNodeId } from '../protocol/ids.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /** Earlier lives of a stream that are remembered, to recognise their late messages. */

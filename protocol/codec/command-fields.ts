@@ -10,8 +10,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../commands.ts'
-import type { Position } from '../entry.ts'
-import { asEpoch, asMillis, asSeq, type Key } from '../ids.ts'
+import { asEpoch, asMillis, asSeq, type Key, type Position } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import type { FieldWriter } from './field-writer.ts'
 import { type FieldReader, unknownKind } from './fields.ts'

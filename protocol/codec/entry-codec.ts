@@ -1,5 +1,5 @@
 /** Encodes the entries of a chain. They have the same bytes in an append and in the log. */
-import type { Entry, Origin, Position, SessionChange, Write } from '../entry.ts'
+import type { Entry, Origin, SessionChange, Write } from '../entry.ts'
 import {
   asEpoch,
   asRequestNumber,
@@ -8,6 +8,7 @@ import {
   type ChainId,
   NO_EPOCH,
   NO_SEQ,
+  type Position,
   type Seq,
   type SessionId,
 } from '../ids.ts'

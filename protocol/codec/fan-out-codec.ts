@@ -3,8 +3,8 @@
  * travels in the body of `other` messages.
  */
 import type { ChainMessage } from '../chain-messages.ts'
-import type { Entry, Position } from '../entry.ts'
-import { asEpoch, asSeq, type ChainId, type Seq } from '../ids.ts'
+import type { Entry } from '../entry.ts'
+import { asEpoch, asSeq, type ChainId, type Position, type Seq } from '../ids.ts'
 import { FAMILY } from './bodies.ts'
 import { encodeChainBatch, readChainItems } from './chain-codec.ts'
 import { decodeEntries, encodeEntries } from './entry-codec.ts'

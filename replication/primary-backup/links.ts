@@ -9,8 +9,7 @@ import { onSnapshotAck, pumpSnapshot } from '../../chain/snapshot-outgoing.ts'
 import { durableOf, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { Position } from '../../protocol/entry.ts'
-import { asSeq, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
+import { asSeq, NO_SEQ, type Position, type Seq, type ServerId } from '../../protocol/ids.ts'
 import { type PrimaryBackup, viewOf } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>

@@ -3,7 +3,8 @@
  * member answers eventual ones.
  */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean, failReads, refuseRead } from '../../chain/read-path.ts'
+import { answerClean, failReads } from '../../chain/read-path.ts'
+import { refuseRead } from '../../chain/read-request.ts'
 import { failure } from '../../chain/refusals.ts'
 import { leaseLives, type WaitingRead } from '../../chain/state.ts'
 import { holdsToken, weakRead } from '../../chain/weak-reads.ts'

@@ -24,7 +24,6 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import type { Failure } from '../../protocol/commands.ts'
-import type { Position } from '../../protocol/entry.ts'
 import {
   asEpoch,
   asMillis,
@@ -33,6 +32,7 @@ import {
   type Epoch,
   type Millis,
   NO_EPOCH,
+  type Position,
   type RequestId,
   type ServerId,
   type SessionId,

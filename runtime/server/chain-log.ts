@@ -1,7 +1,7 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
 import type { LogRecord } from '../../chain/events.ts'
-import { entryBytes, type Position } from '../../protocol/entry.ts'
-import type { ChainId, Epoch } from '../../protocol/ids.ts'
+import { entryBytes } from '../../protocol/entry.ts'
+import type { ChainId, Epoch, Position } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ServerWal, StoredRecord } from './ports.ts'
 

@@ -1,8 +1,8 @@
 /** Encodes the records of chains for the one log: a type, the name of the chain, and the content. */
 import type { LogRecord } from '../../chain/events.ts'
 import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
-import { emptyEntry, type Position } from '../../protocol/entry.ts'
-import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ } from '../../protocol/ids.ts'
+import { emptyEntry } from '../../protocol/entry.ts'
+import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../storage/wal/errors.ts'
 import type { WalRecord } from '../storage/wal/replay.ts'

@@ -2,7 +2,8 @@
  * The native door. It gives the requests of clients to the replica of their chain, and sends exactly one
  * reply for each.
  */
-import type { Holder } from '../../chain/delegations.ts'
+
+import type { Holder } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { mayOver, ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'

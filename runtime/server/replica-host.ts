@@ -1,8 +1,7 @@
 /** Runs the cores of replicas in a data server. */
 
 import { type ReplicaStatus, replicaStatus } from '../../chain/configuration.ts'
-import type { Holder } from '../../chain/delegations.ts'
-import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { Procedures } from '../../chain/procedures.ts'
@@ -15,7 +14,6 @@ import type { Addressee, ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport, Replication, ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
-import type { Position } from '../../protocol/entry.ts'
 import {
   asEpoch,
   type ChainId,
@@ -24,6 +22,7 @@ import {
   type Key,
   type Millis,
   NO_SEQ,
+  type Position,
   type RequestId,
   type Seq,
   type ServerId,

@@ -3,7 +3,7 @@
  * have been returned, and all later writes of the chain wait behind it. So a user who returns one late, or
  * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
  */
-import type { Holder } from '../../chain/delegations.ts'
+import type { Holder } from '../../chain/events.ts'
 
 /** A return within this time is prompt, and has no consequences. */
 const PROMPT_MS = 20

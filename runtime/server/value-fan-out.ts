@@ -11,8 +11,8 @@ import {
   encodeFanOut,
   type FanOutMessage,
 } from '../../protocol/codec/fan-out-codec.ts'
-import { type Entry, entryBytes, type Position } from '../../protocol/entry.ts'
-import type { ChainId, Epoch, Seq, ServerId } from '../../protocol/ids.ts'
+import { type Entry, entryBytes } from '../../protocol/entry.ts'
+import type { ChainId, Epoch, Position, Seq, ServerId } from '../../protocol/ids.ts'
 import type { Timer, Timers } from '../../protocol/timers.ts'
 
 interface FanOutPorts {

@@ -6,8 +6,8 @@ import type {
   StoreMeta,
 } from '../../chain/clean-store.ts'
 import type { Versioned } from '../../protocol/commands.ts'
-import { type Entry, entryBytes, type Position } from '../../protocol/entry.ts'
-import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
+import { type Entry, entryBytes } from '../../protocol/entry.ts'
+import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /** A store that nobody reads applies this much at a time, which costs less than a little in each turn. */

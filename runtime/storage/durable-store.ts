@@ -1,6 +1,5 @@
 import type { CleanStore, StoredItem } from '../../chain/clean-store.ts'
-import type { Position } from '../../protocol/entry.ts'
-import type { Key } from '../../protocol/ids.ts'
+import type { Key, Position } from '../../protocol/ids.ts'
 
 /** A clean store that reaches the disk in the background. */
 export interface DurableStore extends CleanStore {

@@ -27,7 +27,7 @@ import {
 } from '../../chain/memory-store.ts'
 import { isReserved, RESERVED } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
-import { type Entry, type Position, versionOfWrite, type Write } from '../../protocol/entry.ts'
+import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'
 import {
   asKey,
   asMillis,
@@ -35,6 +35,7 @@ import {
   type Epoch,
   type Key,
   type Millis,
+  type Position,
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'

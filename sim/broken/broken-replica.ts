@@ -1,6 +1,7 @@
 /** A replica that leaves one rule out: the real core, with a hand between it and what it hears. */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean, refuseRead } from '../../chain/read-path.ts'
+import { answerClean } from '../../chain/read-path.ts'
+import { refuseRead } from '../../chain/read-request.ts'
 import { GIVEN_KEY } from '../../chain/slot-records.ts'
 import { leaseLives, type Replica, selfMember } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'

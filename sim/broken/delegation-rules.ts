@@ -5,7 +5,7 @@ export const DELEGATION_RULES = {
   'write-does-not-wait': {
     rule: 'a write commits only when no client answers reads of its key by itself any more',
     source: {
-      file: 'chain/delegations.ts',
+      file: 'chain/delegation-table.ts',
       find: 'if (this.#awaited.size > 0) for',
       replace: 'if (this.#awaited.size > 1e9) for',
       noticed: { by: 10, within: 60 },

@@ -1,8 +1,7 @@
 import type { Replica } from '../../chain/state.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import type { Position } from '../../protocol/entry.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Position } from '../../protocol/ids.ts'
 
 /** One coordinator, as the observer sees it. */
 export interface CoordinatorSight {

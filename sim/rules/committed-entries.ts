@@ -1,5 +1,5 @@
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
-import type { Position } from '../../protocol/entry.ts'
+import type { Position } from '../../protocol/ids.ts'
 import { must } from './violation.ts'
 
 /**

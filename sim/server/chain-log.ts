@@ -1,6 +1,5 @@
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
-import type { Position } from '../../protocol/entry.ts'
-import type { Epoch, Seq } from '../../protocol/ids.ts'
+import type { Epoch, Position, Seq } from '../../protocol/ids.ts'
 import { ForgetfulLog } from '../kernel/forgetful-log.ts'
 
 /** Adds up the records of one chain: the entries that a replica would hold after it has read them. */

@@ -6,13 +6,14 @@ import type { Durability } from '../../protocol/cluster.ts'
 import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
 import { type ChainItem, encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
-import type { Entry, Position } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import {
   asIncarnation,
   asServerId,
   type ChainId,
   type Incarnation,
+  type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'

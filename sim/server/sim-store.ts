@@ -1,4 +1,5 @@
-import type { Entry, Position } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import type { Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { StoreEvents } from '../../runtime/server/ports.ts'
 import type { DurableStore } from '../../runtime/storage/durable-store.ts'

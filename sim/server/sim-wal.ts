@@ -1,6 +1,5 @@
 import type { LogRecord } from '../../chain/events.ts'
-import type { Position } from '../../protocol/entry.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import { RECORD_TYPE, recordBody, recordHeader, storedRecords } from '../../runtime/server/chain-records.ts'
 import type { ServerWal, StoredRecord, WalEvents } from '../../runtime/server/ports.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { Delegations, recallFor } from '../../chain/delegations.ts'
+import { Delegations } from '../../chain/delegation-table.ts'
+import { recallFor } from '../../chain/delegations.ts'
 import type { Outbox } from '../../chain/events.ts'
 import { MemoryStore } from '../../chain/memory-store.ts'
 import { GIVEN_KEY } from '../../chain/slot-records.ts'

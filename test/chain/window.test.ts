@@ -11,7 +11,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import type { Versioned, WriteResult } from '../../protocol/commands.ts'
-import { entryBytes, type Position } from '../../protocol/entry.ts'
+import { entryBytes } from '../../protocol/entry.ts'
 import {
   asChainId,
   asEpoch,
@@ -23,6 +23,7 @@ import {
   asSeq,
   asServerId,
   asSessionId,
+  type Position,
 } from '../../protocol/ids.ts'
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'

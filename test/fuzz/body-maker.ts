@@ -5,7 +5,7 @@ import { type ChainItem, encodeChainBatch } from '../../protocol/codec/chain-cod
 import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import { encodeFanOut, type FanOutMessage } from '../../protocol/codec/fan-out-codec.ts'
 import type { Condition, Expiry, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
-import type { Entry, Position } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import {
   asChainId,
   asEpoch,
@@ -18,6 +18,7 @@ import {
   asSessionId,
   type ChainId,
   type Key,
+  type Position,
 } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'

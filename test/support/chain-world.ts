@@ -1,5 +1,4 @@
-import type { Holder } from '../../chain/delegations.ts'
-import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { Holder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ReplicaOptions } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'

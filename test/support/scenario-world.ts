@@ -1,5 +1,4 @@
-import type { Holder } from '../../chain/delegations.ts'
-import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { Holder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { durableOf } from '../../chain/state.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -16,7 +15,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
-import type { Entry, Position } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import {
   asEpoch,
   asKey,
@@ -25,6 +24,7 @@ import {
   asSeq,
   asServerId,
   asSessionId,
+  type Position,
   type RequestId,
 } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'

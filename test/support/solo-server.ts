@@ -5,8 +5,14 @@
 import { MemoryStore } from '../../chain/memory-store.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { Position } from '../../protocol/entry.ts'
-import { asChainId, asEpoch, asIncarnation, asServerId, type ServerId } from '../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asServerId,
+  type Position,
+  type ServerId,
+} from '../../protocol/ids.ts'
 import { evenSlotRanges } from '../../protocol/slots.ts'
 import { LeaseClock } from '../../runtime/clock.ts'
 import type { Access } from '../../runtime/doors/redis/access.ts'

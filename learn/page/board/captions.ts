@@ -23,7 +23,7 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     'link-accept': of('onLinkAccept', UP, 'Chain Replication §3.3'),
     append: of('onAppend', UP, 'CRAQ §2.3'),
     ack: of('onAck', DOWN, 'CRAQ §2.3'),
-    'snapshot-page': of('onSnapshotPage', 'chain/snapshot-incoming.ts', 'CRAQ §5.2'),
+    'snapshot-page': of('onSnapshotPage', UP, 'CRAQ §5.2'),
     'snapshot-ack': of('onSnapshotAck', 'chain/snapshot-outgoing.ts', 'CRAQ §5.2'),
     'version-query': of('onVersionQuery', READS, 'CRAQ §2.3'),
     'version-reply': of('onVersionReply', READS, 'CRAQ §2.3'),
@@ -34,7 +34,7 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
   },
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
-    read: of('onRead', READS, 'CRAQ §2.3'),
+    read: of('onRead', 'chain/read-request.ts', 'CRAQ §2.3'),
     'map-request': of('onMessage', 'runtime/server/client-door.ts'),
     'status-request': of('onMessage', 'runtime/server/client-door.ts'),
     'write-reply': of('complete', 'client/core/tries.ts'),

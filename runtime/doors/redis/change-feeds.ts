@@ -1,6 +1,5 @@
 import type { ChangeRecord } from '../../../protocol/commands.ts'
-import type { Position } from '../../../protocol/entry.ts'
-import { asKey, asMillis, type ChainId } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type ChainId, type Position } from '../../../protocol/ids.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
 

@@ -2,8 +2,14 @@ import type { ReplicaEvent } from '../../../chain/events.ts'
 import { OPERATORS } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import type { Position } from '../../../protocol/entry.ts'
-import { asMillis, asRequestId, asSeq, asServerId, type ServerId } from '../../../protocol/ids.ts'
+import {
+  asMillis,
+  asRequestId,
+  asSeq,
+  asServerId,
+  type Position,
+  type ServerId,
+} from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../deep-freeze.ts'
 import type { Interner } from '../../interner.ts'
 import { checkSurvives } from '../../rules/committed-entries.ts'

@@ -14,7 +14,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import type { Entry, Origin, Position, SessionChange } from '../../../protocol/entry.ts'
+import type { Entry, Origin, SessionChange } from '../../../protocol/entry.ts'
 import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
 import {
   asChainId,
@@ -26,6 +26,7 @@ import {
   asSeq,
   asServerId,
   asSessionId,
+  type Position,
 } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 

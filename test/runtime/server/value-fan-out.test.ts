@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Replica } from '../../../chain/state.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { type Append, encodeFanOut } from '../../../protocol/codec/fan-out-codec.ts'
-import type { Entry, Position } from '../../../protocol/entry.ts'
+import type { Entry } from '../../../protocol/entry.ts'
 import {
   asChainId,
   asEpoch,
@@ -10,6 +10,7 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  type Position,
   type Seq,
   type ServerId,
 } from '../../../protocol/ids.ts'

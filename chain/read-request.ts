@@ -1,0 +1,52 @@
+/** Takes a read in: it is refused, or goes to the strong path (`read-path.ts`) or the weak one. */
+import type { Failure, ReadCommand } from '../protocol/commands.ts'
+import type { Outbox, ReplicaEvent } from './events.ts'
+import { answerHere, mayAnswerHere, strongRead } from './read-path.ts'
+import { failure, refuseReadFields } from './refusals.ts'
+import { isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
+import { holdsToken, weakRead } from './weak-reads.ts'
+
+export function onRead(
+  replica: Replica,
+  read: Omit<Extract<ReplicaEvent, { type: 'read' }>, 'type'>,
+  out: Outbox,
+): void {
+  const refusal = refuseRead(replica, read.command)
+  if (refusal !== null) return out.reply(read.request, refusal)
+  const { request, command, options } = read
+  const strong = options.consistency.type === 'strong'
+  if (strong && replica.tailReadsOnly && !isTail(replica)) return out.reply(request, notTheTail(replica))
+  // Nearly every read takes this path, so it allocates nothing but the answer.
+  if (strong && mayAnswerHere(replica, command)) return answerHere(replica, read, out, read.holder)
+  const waiting: WaitingRead = { request, command, options, since: replica.nowMs }
+  if (strong) return strongRead(replica, waiting, out)
+  if (!holdsToken(replica, options.atLeast)) {
+    replica.behindReads.push(waiting)
+    return
+  }
+  weakRead(replica, waiting, out)
+}
+
+/** The client has an old map (Chain Replication §2). */
+const notTheTail = ({ self, chain }: Replica): Failure =>
+  failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
+
+export function refuseRead(replica: Replica, command: ReadCommand): Failure | null {
+  const { limits } = replica
+  const member = selfMember(replica)
+  if (!replica.serving || member === null || member.leaving) {
+    return failure(
+      'NOT_SERVING',
+      `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
+    )
+  }
+  const waiting =
+    replica.waitingReads.length + replica.behindReads.length + (replica.question?.reads.length ?? 0)
+  if (waiting >= limits.waitingReadsMax) {
+    return failure(
+      'OVERLOADED',
+      `${replica.self}: ${waiting} reads of ${replica.chain} wait; try again later`,
+    )
+  }
+  return refuseReadFields(command, limits)
+}
