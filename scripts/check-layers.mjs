@@ -1,5 +1,6 @@
 // Keeps the code in the shape that docs/ARCHITECTURE.md draws: imports point one way, cores are pure, files
-// are small and named for one concept. Usage: node scripts/check-layers.mjs [--root <folder>]
+// and functions are small, and a file is named for one concept.
+// Usage: node scripts/check-layers.mjs [--root <folder>]
 
 import { posix } from 'node:path'
 import { impureWords } from './purity.mjs'
@@ -69,7 +70,8 @@ const PURE_PACKAGES = { msgpackr: 'protocol' }
 /** Folders where `process` may be a simulated one. */
 const SIMULATED = ['replication', 'sim', 'compare', 'learn']
 
-const LINES_MAX = 700
+/** These limits count every line, also blank ones and comments. Only tests may have longer functions. */
+const LINES_MAX = { code: 500, test: 700, function: 70 }
 const LINES_NOTICE = 400
 const KEBAB_FOLDER = /^[a-z0-9]+(-[a-z0-9]+)*$/
 const KEBAB_FILE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/
@@ -82,6 +84,7 @@ const sources = readSources()
 
 for (const source of sources.values()) {
   checkShape(source)
+  if (source.folder !== 'test') checkFunctions(source)
   for (const edge of source.edges) checkEdge(source, edge)
 }
 const pure = sourcesReachedFrom(CORES)
@@ -130,10 +133,20 @@ function checkShape({ path, folder, text }) {
   if (/^utils?\./.test(name))
     offend(path, 1, 'a file is named for the one concept that it holds; "utils" is none')
   const lines = text.split('\n').length - (text.endsWith('\n') ? 1 : 0)
-  if (lines > LINES_MAX)
-    offend(path, LINES_MAX + 1, `${lines} lines; ${LINES_MAX} is the limit: split it by protocol phase`)
+  const limit = folder === 'test' ? LINES_MAX.test : LINES_MAX.code
+  if (lines > limit)
+    offend(path, limit + 1, `${lines} lines; ${limit} is the limit: split it by protocol phase`)
   else if (lines > LINES_NOTICE)
     console.log(`${path}: notice: ${lines} lines; above ${LINES_NOTICE} expect a question in review`)
+}
+
+function checkFunctions({ path, syntax: { visit, lineOf } }) {
+  const check = (node) => {
+    const lines = lineOf({ start: node.end - 1 }) - lineOf(node) + 1
+    if (lines > LINES_MAX.function)
+      offend(path, lineOf(node), `a function of ${lines} lines; ${LINES_MAX.function} is the limit`)
+  }
+  visit({ FunctionDeclaration: check, FunctionExpression: check, ArrowFunctionExpression: check })
 }
 
 function checkEdge({ path, folder }, { specifier, target, line }) {

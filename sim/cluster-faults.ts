@@ -14,8 +14,6 @@ export type FaultTarget = ReturnType<typeof faultTargetOf>
 export function faultTargetOf(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
-  let drains = 0
-  let wanted = cluster.shape.replicationFactor
   let other: OtherCluster | null = null
   return {
     scheduler: cluster.scheduler,
@@ -60,6 +58,29 @@ export function faultTargetOf(cluster: SimCluster) {
       added.boot()
       return added.name
     },
+    ...ordersOf(cluster),
+    override: (chain: string) => override(cluster, chain),
+    copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
+    /** Data servers reach another cluster at the addresses of our coordinators, or reach ours again. */
+    giveAddressesAway: (away: boolean): void => {
+      if (!away) return other?.giveAddressesBack()
+      other ??= new OtherCluster(cluster)
+      other.takeAddresses()
+    },
+    /** A client sends so many requests at once. */
+    burst: (name: string, requests: number) => {
+      const index = cluster.clients.findIndex(({ process }) => process.name === name)
+      cluster.workloads[index]?.burst(requests)
+      cluster.znodeClients.find((one) => one.name === name)?.burst(requests)
+    },
+  }
+}
+
+/** The orders that the nemesis gives in the role of an operator. */
+function ordersOf(cluster: SimCluster) {
+  let drains = 0
+  let wanted = cluster.shape.replicationFactor
+  return {
     /** Orders a server to be drained. Every other order does not wait for a replacement. */
     drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
     undrain: (name: string) => cluster.operator.undrain(name),
@@ -86,20 +107,6 @@ export function faultTargetOf(cluster: SimCluster) {
     moveHead: (chain: string, name: string) => cluster.operator.moveHead(chain, name),
     /** Orders that members are moved to even out the work of the servers. */
     balance: () => cluster.operator.balance(),
-    override: (chain: string) => override(cluster, chain),
-    copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
-    /** Data servers reach another cluster at the addresses of our coordinators, or reach ours again. */
-    giveAddressesAway: (away: boolean): void => {
-      if (!away) return other?.giveAddressesBack()
-      other ??= new OtherCluster(cluster)
-      other.takeAddresses()
-    },
-    /** A client sends so many requests at once. */
-    burst: (name: string, requests: number) => {
-      const index = cluster.clients.findIndex(({ process }) => process.name === name)
-      cluster.workloads[index]?.burst(requests)
-      cluster.znodeClients.find((one) => one.name === name)?.burst(requests)
-    },
   }
 }
 

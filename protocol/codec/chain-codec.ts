@@ -108,10 +108,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeAppend(to, message)
       break
     case 'ack':
-      writeCounts(to, message.attempt, message.commit, message.received)
-      // Below 0: no append has come yet, so there is no time to echo.
-      to.flag(message.echo >= 0)
-      if (message.echo >= 0) to.millis(message.echo)
+      writeAck(to, message)
       break
     case 'version-query':
       to.count(message.query)
@@ -180,6 +177,13 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
   writeCounts(to, message.upstreamDurable, message.commit)
   to.millis(message.sentAt)
   writeEntries(to, message.entries)
+}
+
+function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
+  writeCounts(to, message.attempt, message.commit, message.received)
+  // Below 0: no append has come yet, so there is no time to echo.
+  to.flag(message.echo >= 0)
+  if (message.echo >= 0) to.millis(message.echo)
 }
 
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {

@@ -19,7 +19,7 @@ import { NodeTls, type TlsFiles } from '../security/tls.ts'
 import { openDataDirectory } from '../storage/data-directory.ts'
 import { diskSpaceAt } from '../storage/disk-space.ts'
 import { membersOf } from './ask-members.ts'
-import { startCoordinator } from './coordinator.ts'
+import { type Coordinator, startCoordinator } from './coordinator.ts'
 import { type DoorSettings, type EnsembleMember, ownMember } from './options.ts'
 
 interface CoordinatorProcessOptions {
@@ -93,31 +93,13 @@ export async function startCoordinatorProcess(
       ? null
       : startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
   const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
-  const unready = () => (member.status().leader === null ? 'no leader of the coordinators is known' : null)
   const http = await openHttpDoor({
     host: options.httpHost,
     port: options.httpPort,
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
-    status: () => ({
-      ...{ ...member.status(), ensemble: member.memberAddresses.map(addressText) },
-      ...{ disk: diskSpaceAt(data.path), manager: manager?.status() ?? null },
-    }),
-    unhealthy: () => failure?.message ?? null,
-    unready,
-    metrics: async () => {
-      const { coordinatorMetrics } = await import('../metrics/coordinator-metrics.ts')
-      return coordinatorMetrics(() => ({
-        status: member.status(),
-        operationTimes: member.operationTimes,
-        syncTimes: member.syncTimes,
-        unready: failure?.message ?? unready(),
-        disk: diskSpaceAt(data.path),
-        manager: manager?.status() ?? null,
-        certificateSeconds: tls?.secondsLeft ?? null,
-      }))
-    },
+    ...httpAnswers({ member, manager, tls, dataPath: data.path, failure: () => failure }),
   })
   logger.info(
     { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
@@ -132,6 +114,38 @@ export async function startCoordinatorProcess(
       tls?.close()
       data.close()
       logger.info('coordinator has stopped')
+    },
+  }
+}
+
+/** Tells the http door what to answer about this process. */
+function httpAnswers(parts: {
+  readonly member: Coordinator
+  readonly manager: Manager | null
+  readonly tls: NodeTls | null
+  readonly dataPath: string
+  readonly failure: () => Error | null
+}) {
+  const { member, manager, tls, dataPath, failure } = parts
+  const unready = () => (member.status().leader === null ? 'no leader of the coordinators is known' : null)
+  return {
+    status: () => ({
+      ...{ ...member.status(), ensemble: member.memberAddresses.map(addressText) },
+      ...{ disk: diskSpaceAt(dataPath), manager: manager?.status() ?? null },
+    }),
+    unhealthy: () => failure()?.message ?? null,
+    unready,
+    metrics: async () => {
+      const { coordinatorMetrics } = await import('../metrics/coordinator-metrics.ts')
+      return coordinatorMetrics(() => ({
+        status: member.status(),
+        operationTimes: member.operationTimes,
+        syncTimes: member.syncTimes,
+        unready: failure()?.message ?? unready(),
+        disk: diskSpaceAt(dataPath),
+        manager: manager?.status() ?? null,
+        certificateSeconds: tls?.secondsLeft ?? null,
+      }))
     },
   }
 }

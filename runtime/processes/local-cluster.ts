@@ -292,7 +292,7 @@ function newestConfigurations(statuses: readonly (ServerStatus | null)[]): Map<s
 
 /** Chooses ports, directories and commands. Starts nothing yet. */
 export async function layOutCluster(options: LocalClusterOptions): Promise<LocalCluster> {
-  const { directory, entry, transport = 'tcp', sessionTimeoutMs = 2000, logLevel = 'info' } = options
+  const { directory, entry, sessionTimeoutMs = 2000, logLevel = 'info' } = options
   const names = {
     coordinators: Array.from(
       { length: options.ensemble ? 0 : (options.coordinators ?? 3) },
@@ -320,21 +320,8 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
     options.ensemble?.addresses ??
     names.coordinators.map((name) => addressText({ host: place(name).host, port: port(name) }))
   const client = addresses.join(',')
-  // Pass them by the environment, where other users of the machine cannot see credentials in them.
-  const secretFile = join(directory, SECRET_FILE)
-  if (options.secret !== undefined) writeFileSync(secretFile, options.secret, { mode: 0o600 })
-  const env = {
-    ...options.env,
-    CATENARY_TRANSPORT: transport,
-    ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
-    // The caller chose these places, and so also who can reach them.
-    ...(options.secret === undefined && options.place !== undefined && { CATENARY_INSECURE: 'true' }),
-  }
-  const shape = [
-    ...['--chains', String(options.chains ?? 1), '--replicas', String(options.replication ?? 3)],
-    ...['--replication', options.protocol ?? 'craq', '--durability', options.durability ?? 'sync'],
-    ...['--session-timeout', String(sessionTimeoutMs)],
-  ]
+  const env = environmentOf(options)
+  const shape = shapeArguments(options, sessionTimeoutMs)
   const make = (name: string, kind: keyof typeof NODE_ARGS, args: string[]) =>
     new LocalProcess({
       name,
@@ -370,6 +357,30 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
     ]),
   )
   return new LocalCluster(options, { coordinators, managers, servers, ports })
+}
+
+/** The arguments by which the first manager shapes a new cluster. */
+const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number): string[] => [
+  ...['--chains', String(options.chains ?? 1), '--replicas', String(options.replication ?? 3)],
+  ...['--replication', options.protocol ?? 'craq', '--durability', options.durability ?? 'sync'],
+  ...['--session-timeout', String(sessionTimeoutMs)],
+]
+
+/**
+ * Writes the secret's file, and returns the environment of all processes. Other users of the machine can see
+ * a command line, but not the credentials in an environment.
+ */
+function environmentOf(options: LocalClusterOptions) {
+  const { directory, transport = 'tcp' } = options
+  const secretFile = join(directory, SECRET_FILE)
+  if (options.secret !== undefined) writeFileSync(secretFile, options.secret, { mode: 0o600 })
+  return {
+    ...options.env,
+    CATENARY_TRANSPORT: transport,
+    ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
+    // The caller chose these places, and so also who can reach them.
+    ...(options.secret === undefined && options.place !== undefined && { CATENARY_INSECURE: 'true' }),
+  }
 }
 
 /** Starts every process and waits until each chain serves with all its members. */

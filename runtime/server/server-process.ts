@@ -84,10 +84,7 @@ interface ServerProcessOptions {
  */
 export async function startServerProcess(options: ServerProcessOptions): Promise<{ stop(): Promise<void> }> {
   const { id, logger } = options
-  checkNodeName('node', id)
-  checkNodeName('cluster', options.clusterName)
-  checkTransport(options.transport)
-  parseServers(options.coordinators)
+  checkOptions(options)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = NodeTls.of(options.tls ?? null, logger)
@@ -153,6 +150,14 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     'data server is up',
   )
   return { stop: () => stopAll({ server, membership, redis, http, tls, data, logger }) }
+}
+
+/** Refuses wrong names and addresses before a directory is made for the server. */
+function checkOptions(options: ServerProcessOptions): void {
+  checkNodeName('node', options.id)
+  checkNodeName('cluster', options.clusterName)
+  checkTransport(options.transport)
+  parseServers(options.coordinators)
 }
 
 function registrationOf(

@@ -46,26 +46,7 @@ export function Figure(props: FigureProps) {
     brief && areApart(view.configs) ? view.configs : view.configs.filter((each) => each === config)
   const configOf = (name: string) => shown.find((each) => serversOf(each).includes(name)) ?? config
   const scale = typeScale(page.state)
-  const names = {
-    coordinators: joined(view.coordinators),
-    servers: serverOrder(view.servers, shown).join(' '),
-    chain: shown.flatMap(({ members }) => members.map(({ server }) => server)).join(' '),
-    clients: joined(view.clients),
-  }
-  const layout = useMemo(
-    () =>
-      layOut({
-        width,
-        scale,
-        taller,
-        brief,
-        coordinators: split(names.coordinators),
-        servers: split(names.servers),
-        chain: split(names.chain),
-        clients: split(names.clients),
-      }),
-    [width, scale, taller, brief, names.coordinators, names.servers, names.chain, names.clients],
-  )
+  const layout = useLayout(view, shown, { width, scale, taller, brief })
   const at = (name: string) => layout.boxes.get(name) ?? NOWHERE
   return (
     <div
@@ -107,5 +88,33 @@ export function Figure(props: FigureProps) {
         </>
       )}
     </div>
+  )
+}
+
+/** Lays the cards out anew only when a name, their order or the room has changed. */
+function useLayout(
+  view: FigureProps['view'],
+  shown: BoardView['configs'],
+  { width, scale, taller, brief }: { width: number; scale: number; taller: Taller; brief: boolean },
+): Layout {
+  const names = {
+    coordinators: joined(view.coordinators),
+    servers: serverOrder(view.servers, shown).join(' '),
+    chain: shown.flatMap(({ members }) => members.map(({ server }) => server)).join(' '),
+    clients: joined(view.clients),
+  }
+  return useMemo(
+    () =>
+      layOut({
+        width,
+        scale,
+        taller,
+        brief,
+        coordinators: split(names.coordinators),
+        servers: split(names.servers),
+        chain: split(names.chain),
+        clients: split(names.clients),
+      }),
+    [width, scale, taller, brief, names.coordinators, names.servers, names.chain, names.clients],
   )
 }

@@ -17,10 +17,6 @@ export function Inspector(props: {
   readonly pinned: boolean
 }) {
   const { message, others, at, layout, pinned } = props
-  const page = usePage()
-  const { runner } = page
-  const act = (action: Omit<Extract<Action, { type: 'message' }>, 'type' | 'id'>) =>
-    void runner.act({ type: 'message', id: message.id, ...action })
   const left = Math.max(4, Math.min(layout.width - WIDTH - 4, at.x - WIDTH / 2))
   const below = at.y < layout.height * 0.55
   const place = below ? { top: `${at.y + 26}px` } : { bottom: `${layout.height - at.y + 30}px` }
@@ -56,23 +52,7 @@ export function Inspector(props: {
             : `, waits: ${message.held}`}
       </p>
       {pinned ? (
-        <div class="choices">
-          <button type="button" onClick={() => act({ do: 'deliver' })}>
-            Deliver now
-          </button>
-          <button type="button" onClick={() => act({ do: 'hold' })}>
-            Hold
-          </button>
-          <button type="button" onClick={() => act({ do: 'delay', byMs: 100 })}>
-            Delay 100 ms
-          </button>
-          <button type="button" class="danger" onClick={() => act({ do: 'drop' })}>
-            Drop
-          </button>
-          <button type="button" class="quiet" onClick={() => page.set({ pinned: null })}>
-            Unpin
-          </button>
-        </div>
+        <Choices id={message.id} />
       ) : (
         <p class="hint">Click it, or press Enter, to stop, delay or drop it.</p>
       )}
@@ -81,7 +61,34 @@ export function Inspector(props: {
   )
 }
 
-/** Those that go the same way, some of them hidden behind the one that is shown. */
+/** Offers what can be done to a pinned message. */
+function Choices({ id }: Pick<MessageView, 'id'>) {
+  const page = usePage()
+  const { runner } = page
+  const act = (action: Omit<Extract<Action, { type: 'message' }>, 'type' | 'id'>) =>
+    void runner.act({ type: 'message', id, ...action })
+  return (
+    <div class="choices">
+      <button type="button" onClick={() => act({ do: 'deliver' })}>
+        Deliver now
+      </button>
+      <button type="button" onClick={() => act({ do: 'hold' })}>
+        Hold
+      </button>
+      <button type="button" onClick={() => act({ do: 'delay', byMs: 100 })}>
+        Delay 100 ms
+      </button>
+      <button type="button" class="danger" onClick={() => act({ do: 'drop' })}>
+        Drop
+      </button>
+      <button type="button" class="quiet" onClick={() => page.set({ pinned: null })}>
+        Unpin
+      </button>
+    </div>
+  )
+}
+
+/** Lists the messages that go the same way. Some of them are hidden behind the one that is shown. */
 function Others({ messages }: { readonly messages: readonly MessageView[] }) {
   const page = usePage()
   if (messages.length === 0) return null

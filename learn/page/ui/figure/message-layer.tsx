@@ -135,36 +135,14 @@ interface MessageLayerProps {
 export function MessageLayer({ messages, hidden, look, faults, layout }: MessageLayerProps) {
   const page = usePage()
   const [hovered, setHovered] = useState<number | null>(null)
-  const groups = useRef(new Map<number, Held>())
   const { routine, pinned } = page.state
   const drawn = useMemo(
     () => drawnOf(routine ? messages : messages.filter((message) => !message.routine), layout),
     [messages, layout, routine],
   )
-  const obstacles = useMemo(() => obstaclesOf(layout, faults), [layout, faults])
-  const still = CALM.matches
   const find = (id: number | null) => drawn.find(({ message }) => message.id === id) ?? null
   const chosen = find(pinned) ?? find(hovered)
-  usePainter(
-    (nowMs) => {
-      const dots = drawn.map((each): Dot => {
-        const { message, way, curve, aside, sides, between } = each
-        const { x, y } = dotOn(
-          curve,
-          still && message.held === null ? STILL : progress(message, nowMs),
-          layout.scale,
-        )
-        const label = (several: boolean) => sizeOf(each, several && !layout.brief, layout.scale)
-        const isChosen = message === chosen?.message
-        return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
-      })
-      for (const [i, place] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
-        const dot = dots[i]
-        if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, place, layout)
-      }
-    },
-    [drawn, obstacles, still, chosen?.message],
-  )
+  const groups = useMovingDots(drawn, chosen, { layout, faults })
   useEffect(() => {
     if (pinned !== null && find(pinned) === null) page.set({ pinned: null })
   })
@@ -209,6 +187,38 @@ export function MessageLayer({ messages, hidden, look, faults, layout }: Message
       {hidden > 0 && <p class="hidden-messages">and {hidden} more messages, not drawn</p>}
     </>
   )
+}
+
+/** Moves the dots and their labels in each frame. @returns the map into which each dot puts its element. */
+function useMovingDots(
+  drawn: readonly Drawn[],
+  chosen: Drawn | null,
+  { layout, faults }: Pick<MessageLayerProps, 'layout' | 'faults'>,
+) {
+  const groups = useRef(new Map<number, Held>())
+  const obstacles = useMemo(() => obstaclesOf(layout, faults), [layout, faults])
+  const still = CALM.matches
+  usePainter(
+    (nowMs) => {
+      const dots = drawn.map((each): Dot => {
+        const { message, way, curve, aside, sides, between } = each
+        const { x, y } = dotOn(
+          curve,
+          still && message.held === null ? STILL : progress(message, nowMs),
+          layout.scale,
+        )
+        const label = (several: boolean) => sizeOf(each, several && !layout.brief, layout.scale)
+        const isChosen = message === chosen?.message
+        return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
+      })
+      for (const [i, place] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
+        const dot = dots[i]
+        if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, place, layout)
+      }
+    },
+    [drawn, obstacles, still, chosen?.message],
+  )
+  return groups
 }
 
 /** Draws the ways that a stop highlights, so that a message which stands still shows where it goes. */

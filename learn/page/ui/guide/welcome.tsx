@@ -66,42 +66,7 @@ export function Welcome() {
         ))}
       </ol>
       <h3>How to read the picture</h3>
-      <ul class="legend">
-        <li>
-          <span class="version clean">
-            <b>5</b>
-            <small>3</small>
-          </span>{' '}
-          clean: committed by the tail (small: its version)
-        </li>
-        <li>
-          <span class="version dirty">
-            <b>6</b>
-            <small>4</small>
-          </span>{' '}
-          dirty: this server does not know whether it is committed
-        </li>
-        <li>
-          <span class="legend-mark">
-            <i class="tick l" /> last
-          </span>{' '}
-          <span class="legend-mark">
-            <i class="tick d" /> durable
-          </span>{' '}
-          <span class="legend-mark">
-            <i class="tick c" /> commit
-          </span>{' '}
-          on the log
-        </li>
-        {LEGEND.map(([plane, text]) => (
-          <li key={plane}>
-            <svg class={`legend-shape dot ${plane}`} viewBox="-8 -8 16 16" aria-hidden="true">
-              <path class="shape" d={PLANE_SHAPES[plane]} />
-            </svg>
-            messages {text}
-          </li>
-        ))}
-      </ul>
+      <Legend />
       <p class="hint">
         Point at a message to read it. Click it to stop it, delay it, or drop it. A server’s name opens its
         faults.
@@ -117,5 +82,46 @@ export function Welcome() {
         ))}
       </ol>
     </article>
+  )
+}
+
+function Legend() {
+  return (
+    <ul class="legend">
+      <li>
+        <span class="version clean">
+          <b>5</b>
+          <small>3</small>
+        </span>{' '}
+        clean: committed by the tail (small: its version)
+      </li>
+      <li>
+        <span class="version dirty">
+          <b>6</b>
+          <small>4</small>
+        </span>{' '}
+        dirty: this server does not know whether it is committed
+      </li>
+      <li>
+        <span class="legend-mark">
+          <i class="tick l" /> last
+        </span>{' '}
+        <span class="legend-mark">
+          <i class="tick d" /> durable
+        </span>{' '}
+        <span class="legend-mark">
+          <i class="tick c" /> commit
+        </span>{' '}
+        on the log
+      </li>
+      {LEGEND.map(([plane, text]) => (
+        <li key={plane}>
+          <svg class={`legend-shape dot ${plane}`} viewBox="-8 -8 16 16" aria-hidden="true">
+            <path class="shape" d={PLANE_SHAPES[plane]} />
+          </svg>
+          messages {text}
+        </li>
+      ))}
+    </ul>
   )
 }

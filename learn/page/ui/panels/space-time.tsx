@@ -35,56 +35,32 @@ const rowsOf = ({ clients, servers, coordinators }: BoardView): readonly Row[] =
   })),
 ]
 
+interface SpaceTimeProps {
+  readonly view: BoardView
+  readonly verdict: BoardVerdict
+}
+
+/** The part of the run that the diagram shows. */
+interface Shown {
+  readonly widthMs: number
+  /** How far the right edge is behind now. */
+  readonly back: number
+}
+
+function spanAt(nowMs: number, { widthMs, back }: Shown): Span {
+  const toMs = Math.max(widthMs, nowMs + widthMs * 0.06) - back
+  return { fromMs: toMs - widthMs, toMs }
+}
+
 /** Draws who sent what when, and grows as the run does. Dragging or the arrow keys show what was before. */
-export function SpaceTime({ view, verdict }: { readonly view: BoardView; readonly verdict: BoardVerdict }) {
-  const page = usePage()
-  const { runner } = page
-  const { root: canvas, width } = useWidth<HTMLCanvasElement>()
+export function SpaceTime({ view, verdict }: SpaceTimeProps) {
+  const { runner } = usePage()
   /** Null: as fits the speed. */
   const [chosen, setZoom] = useState<number | null>(null)
   const zoom = chosen ?? zoomFor(runner.told === null ? runner.speed : 0.2)
-  /** How far the right edge is behind now. */
   const [back, setBack] = useState(0)
   const widthMs = WIDTHS[zoom] ?? 500
-  const spanAt = (nowMs: number): Span => {
-    const toMs = Math.max(widthMs, nowMs + widthMs * 0.06) - back
-    return { fromMs: toMs - widthMs, toMs }
-  }
-  const names = rowsOf(view).map(({ name }) => name)
-  const height = heightOf(names.length)
-  let paint: Paint | null = null
-  let odd = false
-  usePainter(
-    (nowMs) => {
-      const { board } = runner
-      odd = !odd
-      // Every other frame while it runs: that is enough for a diagram.
-      if (canvas.current === null || board === null || (runner.playing && odd)) return
-      paint ??= paintOf(canvas.current)
-      const span = spanAt(nowMs)
-      const arrows = board
-        .arrows(span.fromMs, Math.min(span.toMs, nowMs))
-        .filter((arrow) => runner.told === null || page.state.routine || !isCoordinating(arrow))
-      const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
-      drawSpaceTime(
-        canvas.current,
-        {
-          width,
-          height,
-          rows: rowsOf(toldView(page, board.view)),
-          arrows,
-          marks,
-          span,
-          nowMs,
-          routine: page.state.routine,
-          culprits: new Set(verdict.culprits),
-          timeText,
-        },
-        paint,
-      )
-    },
-    [names.join(), width, widthMs, back, page.state.shade, verdict, page.state.routine, page.state.lecture],
-  )
+  const { canvas, width, height } = useDiagram({ view, verdict, widthMs, back })
   const move = (ms: number) => setBack(Math.max(0, Math.min(runner.nowMs, back + ms)))
   const onKey = (event: KeyboardEvent) => {
     const share = KEYS[event.key]
@@ -93,7 +69,7 @@ export function SpaceTime({ view, verdict }: { readonly view: BoardView; readonl
     move(share * widthMs)
   }
   const onClick = (event: MouseEvent) => {
-    const atMs = momentAt(event.offsetX, width, spanAt(runner.nowMs))
+    const atMs = momentAt(event.offsetX, width, spanAt(runner.nowMs, { widthMs, back }))
     if (atMs === null) return
     setBack(0)
     void runner.goTo(atMs)
@@ -120,6 +96,49 @@ export function SpaceTime({ view, verdict }: { readonly view: BoardView; readonl
       )}
     </div>
   )
+}
+
+/** Keeps the canvas painted. */
+function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
+  const page = usePage()
+  const { runner } = page
+  const { root: canvas, width } = useWidth<HTMLCanvasElement>()
+  const names = rowsOf(view).map(({ name }) => name)
+  const height = heightOf(names.length)
+  let paint: Paint | null = null
+  let odd = false
+  usePainter(
+    (nowMs) => {
+      const { board } = runner
+      odd = !odd
+      // Every other frame while it runs: that is enough for a diagram.
+      if (canvas.current === null || board === null || (runner.playing && odd)) return
+      paint ??= paintOf(canvas.current)
+      const span = spanAt(nowMs, { widthMs, back })
+      const arrows = board
+        .arrows(span.fromMs, Math.min(span.toMs, nowMs))
+        .filter((arrow) => runner.told === null || page.state.routine || !isCoordinating(arrow))
+      const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
+      drawSpaceTime(
+        canvas.current,
+        {
+          width,
+          height,
+          rows: rowsOf(toldView(page, board.view)),
+          arrows,
+          marks,
+          span,
+          nowMs,
+          routine: page.state.routine,
+          culprits: new Set(verdict.culprits),
+          timeText,
+        },
+        paint,
+      )
+    },
+    [names.join(), width, widthMs, back, page.state.shade, verdict, page.state.routine, page.state.lecture],
+  )
+  return { canvas, width, height }
 }
 
 function Tools(props: {

@@ -66,33 +66,7 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
         </svg>
         Catenary
       </h1>
-      {onBoard && (
-        <>
-          <button
-            type="button"
-            aria-pressed={guideOpen}
-            title="hide or show the guide (g)"
-            onClick={() => page.set({ guideOpen: !guideOpen })}
-          >
-            Guide
-          </button>
-          <button
-            type="button"
-            title="another seed, other options, or a rule left out"
-            onClick={() => page.set({ dialog: 'setup' })}
-          >
-            New run
-          </button>
-          {names !== '' && <FaultsMenu names={names.split(' ')} />}
-          <button
-            type="button"
-            title="a link that replays exactly this"
-            onClick={() => page.set({ dialog: 'share' })}
-          >
-            Share
-          </button>
-        </>
-      )}
+      {onBoard && <BoardButtons guideOpen={guideOpen} names={names} />}
       <button
         type="button"
         aria-pressed={!onBoard}
@@ -138,6 +112,38 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
     </header>
   )
 })
+
+/** The buttons that only a simulated run has. */
+function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; readonly names: string }) {
+  const page = usePage()
+  return (
+    <>
+      <button
+        type="button"
+        aria-pressed={guideOpen}
+        title="hide or show the guide (g)"
+        onClick={() => page.set({ guideOpen: !guideOpen })}
+      >
+        Guide
+      </button>
+      <button
+        type="button"
+        title="another seed, other options, or a rule left out"
+        onClick={() => page.set({ dialog: 'setup' })}
+      >
+        New run
+      </button>
+      {names !== '' && <FaultsMenu names={names.split(' ')} />}
+      <button
+        type="button"
+        title="a link that replays exactly this"
+        onClick={() => page.set({ dialog: 'share' })}
+      >
+        Share
+      </button>
+    </>
+  )
+}
 
 /** Whole screen, where the browser lets us; large type in any case. */
 export function setLecture(page: ReturnType<typeof usePage>, lecture: boolean): void {
