@@ -28,5 +28,3 @@ export const EDGES = {
   amount: upTo(NUMBER_MAX, -NUMBER_MAX),
   version: upTo(NUMBER_MAX),
 } as const satisfies Record<string, Edges>
-
-export type EdgeField = keyof typeof EDGES

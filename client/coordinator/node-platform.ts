@@ -14,8 +14,6 @@ export const nodePlatformOver = (tls: TlsSource | null): SessionPlatform => ({
   onBug: endWithBug,
 })
 
-export const nodePlatform = nodePlatformOver(null)
-
 function dial(address: Address, tls: TlsSource | null, events: LinkEvents): Link {
   const socket = dialSocket(address, tls)
   let corked = false

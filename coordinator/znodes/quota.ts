@@ -8,7 +8,7 @@ import { governedPathOf, LIMITS_NAME, parentOf, QUOTA_ROOT, ROOT, STATS_NAME, st
 import type { Edit } from './transaction.ts'
 import { nodeAt, replaceData, type ZnodeTree } from './tree.ts'
 
-export interface Usage {
+interface Usage {
   readonly count: number
   readonly bytes: number
 }

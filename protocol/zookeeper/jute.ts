@@ -13,7 +13,7 @@ export class JuteError extends Error {
 }
 
 /** The value of each scalar type. */
-export interface ScalarValues {
+interface ScalarValues {
   bool: boolean
   /** A bool that may be missing at the very end of a packet. It is `null` then. */
   'bool?': boolean | null
@@ -29,7 +29,7 @@ export interface ScalarValues {
 }
 export type Scalar = keyof ScalarValues
 
-/** A vector; null (-1) reads as the empty one. */
+/** A vector; null (-1) reads as the empty one. The declaration files of the records need this export. */
 export interface VectorOf<Item extends FieldType = FieldType> {
   readonly vectorOf: Item
 }

@@ -64,10 +64,7 @@ export type MultiOp = OpIn<typeof MULTI_OPS>
  * The result of a failed multi: 0 for the operations before the failing one, its own code, and
  * RuntimeInconsistency for those after it.
  */
-export interface MultiErrorResult {
-  readonly type: 'error'
-  readonly err: number
-}
+type MultiErrorResult = { readonly type: 'error'; readonly err: number }
 export type MultiResult = ResultIn<typeof MULTI_OPS> | MultiErrorResult
 /** Each read succeeds or fails by itself. */
 export type MultiReadResult = ResultIn<typeof MULTI_READ_OPS> | MultiErrorResult

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { RaceScenario } from '../../learn/page/chapters/chapter.ts'
 import { changesOf, withChanges } from '../../learn/page/race/changes.ts'
 import {
   type Conditions,
@@ -10,7 +11,7 @@ import {
 import { Lane } from '../../learn/page/race/lane.ts'
 import { RACES } from '../../learn/page/race/races.ts'
 import { figuresAt } from '../../learn/page/race/record.ts'
-import { encodeStills } from '../../learn/page/race/stills.ts'
+import type { StillsLine } from '../../learn/page/race/stills.ts'
 import { check } from '../../sim/checker/check.ts'
 import { operationsOf } from '../../sim/client/history.ts'
 
@@ -194,3 +195,16 @@ test('the address holds all changes of the conditions, and nonsense in it change
     'replicas=99&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
   expect(withChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
+
+function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
+  const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
+  const lines = lanes.map((lane): StillsLine => {
+    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, Math.round(tookMs)]))
+    return {
+      protocol: lane.protocol,
+      sights: stops.map(({ atMs }) => lane.sightAt(atMs)),
+      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
+    }
+  })
+  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
+}

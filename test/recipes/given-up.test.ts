@@ -1,7 +1,7 @@
 /** A cancelled recipe leaves nothing behind, whenever it is cancelled, and lets its caller go on at once. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { nodePlatform } from '../../client/coordinator/node-platform.ts'
+import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import {
   acquireLock,
@@ -83,7 +83,7 @@ test.each(Object.entries(WAITING))(
     const client = coordinatorOver(
       { servers: '127.0.0.1:1' },
       {
-        ...nodePlatform,
+        ...nodePlatformOver(null),
         timers: { nowMs: () => 0, after: () => never, every: () => never },
         dial: () => ({ write: () => {}, destroy: () => {} }),
       },

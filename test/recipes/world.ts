@@ -1,7 +1,7 @@
 /** An ensemble in this process, and clients that a test can cut off, kill, or rob of a reply. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { nodePlatform } from '../../client/coordinator/node-platform.ts'
+import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import type { Address } from '../../protocol/transport.ts'
@@ -20,7 +20,7 @@ class Mortal {
 
   constructor(servers: readonly string[], sessionTimeoutMs: number) {
     const platform: SessionPlatform = {
-      ...nodePlatform,
+      ...nodePlatformOver(null),
       dial: (address, events) => this.#dial(address, events),
     }
     this.client = coordinatorOver({ servers, sessionTimeoutMs }, platform)
@@ -53,7 +53,7 @@ class Mortal {
       setImmediate(() => events.onClose('the network is cut'))
       return { write: () => {}, destroy: () => {} }
     }
-    const link = nodePlatform.dial(address, {
+    const link = nodePlatformOver(null).dial(address, {
       ...{ onConnect: () => events.onConnect() },
       onData: (chunk) => {
         if (this.#dead) return

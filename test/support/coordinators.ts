@@ -5,7 +5,8 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { nodePlatform } from '../../client/coordinator/node-platform.ts'
+import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
+import type { SessionPlatform } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import { type LocalCluster, layOutCluster } from '../../runtime/processes/local-cluster.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
@@ -53,12 +54,12 @@ export async function withCoordinators(story: (coordinators: Coordinators) => Pr
       const servers = [...cluster.coordinatorAddresses]
       if (first !== undefined) servers.unshift(...servers.splice(servers.indexOf(cluster.address(first)), 1))
       let dialed = 0
-      const platform = {
-        ...nodePlatform,
+      const platform: SessionPlatform = {
+        ...nodePlatformOver(null),
         random: () => (first === undefined ? Math.random() : 0),
-        dial: (...[address, events]: Parameters<typeof nodePlatform.dial>) => {
+        dial: (address, events) => {
           dialed = address.port
-          return nodePlatform.dial(address, events)
+          return nodePlatformOver(null).dial(address, events)
         },
       }
       const client = coordinatorOver({ servers, sessionTimeoutMs }, platform)

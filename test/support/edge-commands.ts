@@ -5,7 +5,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { ENDPOINTS } from '../../runtime/doors/nats/requests.ts'
-import { EDGES, type EdgeField, type Edges } from '../../sim/edges.ts'
+import { EDGES, type Edges } from '../../sim/edges.ts'
 import type { RedisWire } from './redis-wire.ts'
 
 export interface Doors {
@@ -22,7 +22,7 @@ const ZNODE_EDGES = {
 } as const satisfies Record<string, Edges>
 
 const FIELDS = { ...EDGES, ...ZNODE_EDGES }
-type Field = EdgeField | keyof typeof ZNODE_EDGES
+type Field = keyof typeof FIELDS
 type Numbers = Readonly<Record<Field, number>>
 
 const ORDINARY: Numbers = {

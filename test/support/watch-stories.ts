@@ -5,7 +5,7 @@
 import { expect, vi } from 'vitest'
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { nodePlatform } from '../../client/coordinator/node-platform.ts'
+import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import type { Link } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 
@@ -74,9 +74,9 @@ function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(
   const client = coordinatorOver(
     { servers, sessionTimeoutMs: 10_000 },
     {
-      ...nodePlatform,
+      ...nodePlatformOver(null),
       dial: (address, events) => {
-        const link = nodePlatform.dial(address, events)
+        const link = nodePlatformOver(null).dial(address, events)
         links.add(link)
         return link
       },

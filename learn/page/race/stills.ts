@@ -5,10 +5,9 @@
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
 import { type ProtocolName, requestsOf } from './conditions.ts'
-import type { Lane } from './lane.ts'
 import type { ShownLane, Sight } from './record.ts'
 
-interface Line {
+export interface StillsLine {
   readonly protocol: ProtocolName
   /** One for each stop. */
   readonly sights: readonly Sight[]
@@ -16,24 +15,11 @@ interface Line {
   readonly timesMs: readonly (number | null)[]
 }
 
-export function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
-  const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
-  const lines = lanes.map((lane): Line => {
-    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, Math.round(tookMs)]))
-    return {
-      protocol: lane.protocol,
-      sights: stops.map(({ atMs }) => lane.sightAt(atMs)),
-      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
-    }
-  })
-  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
-}
-
 /** Returns a lane for each protocol at each stop. `recordedMs` is the time of its stop. */
 export function decodeStills({ conditions, stops }: RaceScenario, text: string): ShownLane[] {
   const requests = requestsOf(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, sights, timesMs } = JSON.parse(line) as Line
+    const { protocol, sights, timesMs } = JSON.parse(line) as StillsLine
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null

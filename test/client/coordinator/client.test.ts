@@ -6,7 +6,7 @@ import type {
 } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { nodePlatform } from '../../../client/coordinator/node-platform.ts'
+import { nodePlatformOver } from '../../../client/coordinator/node-platform.ts'
 import { coordinatorOver } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
@@ -416,7 +416,7 @@ describe('subscriptions', () => {
     const bugs: unknown[] = []
     const client = coordinatorOver(
       { servers: first().address },
-      { ...nodePlatform, onBug: (error) => bugs.push(error) },
+      { ...nodePlatformOver(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
     const connection = await first().accept()
