@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { readStatus } from '../../learn/page/serve/read-status.ts'
-import { ratesBetween, readRequestTimes } from '../../learn/page/serve/request-times.ts'
-import type { LiveChain, LiveSnapshot } from '../../learn/page/serve/snapshot.ts'
-import { storyOf } from '../../learn/page/serve/story.ts'
+import { readStatus } from '../../runtime/live/read-status.ts'
+import { ratesBetween, readRequestTimes } from '../../runtime/live/request-times.ts'
+import type { LiveChain, LiveSnapshot } from '../../runtime/live/snapshot.ts'
+import { storyOf } from '../../runtime/live/story.ts'
 import { coordinatorStatus, requestMetrics, serverStatus } from './fake-cluster.ts'
 
 const NOTHING: LiveSnapshot = {

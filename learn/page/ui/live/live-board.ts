@@ -2,6 +2,13 @@
  * A real cluster as the board shows a run: what its processes tell of themselves, in the board's own terms.
  * Pure.
  */
+
+import type {
+  LiveCoordinator,
+  LiveReplica,
+  LiveServer,
+  LiveSnapshot,
+} from '../../../../runtime/live/snapshot.ts'
 import type {
   BoardView,
   ChainEntryView,
@@ -13,7 +20,6 @@ import type {
   ReplicaView,
   ServerView,
 } from '../../board/view.ts'
-import type { LiveCoordinator, LiveReplica, LiveServer, LiveSnapshot } from '../../serve/snapshot.ts'
 
 type LiveBoard = Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
 

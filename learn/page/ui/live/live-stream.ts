@@ -1,5 +1,11 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { LiveControls, LiveEvent, LiveRates, LiveSnapshot, StoryLine } from '../../serve/snapshot.ts'
+import type {
+  LiveControls,
+  LiveEvent,
+  LiveRates,
+  LiveSnapshot,
+  StoryLine,
+} from '../../../../runtime/live/snapshot.ts'
 
 export interface RatePoint {
   readonly atMs: number

@@ -2,7 +2,7 @@
  * The state of a real cluster, as the page gets it. Plain data, which the server and the page read: nothing
  * of Node, nothing of the browser.
  */
-import type { SlotRange } from '../../../protocol/slots.ts'
+import type { SlotRange } from '../../protocol/slots.ts'
 
 interface LiveMember {
   readonly server: string

@@ -2,8 +2,8 @@
  * Makes sense of what a process says of itself. It may be another program that has the port now: nothing is
  * believed.
  */
-import { addressIn, addressText } from '../../../protocol/address.ts'
-import { isSlotRange } from '../../../protocol/chain-config.ts'
+import { addressIn, addressText } from '../../protocol/address.ts'
+import { isSlotRange } from '../../protocol/chain-config.ts'
 import type { LiveChain, LiveCoordinator, LiveReplica, LiveServer } from './snapshot.ts'
 
 type Fields = Readonly<Record<string, unknown>>

@@ -1,5 +1,5 @@
 /** Two looks at a cluster, and what must have happened between them, in words. */
-import { rangesText } from '../../../protocol/slots.ts'
+import { rangesText } from '../../protocol/slots.ts'
 import type { LiveChain, LiveCoordinator, LiveServer, LiveSnapshot, StoryLine } from './snapshot.ts'
 
 type Line = Omit<StoryLine, 'atMs'>

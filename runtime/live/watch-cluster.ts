@@ -2,8 +2,8 @@
  * Looks at a cluster's processes again and again. Each is asked by itself and in little time, so that the
  * dead ones delay nobody: what they were is remembered, and shown as silent.
  */
-import { type Client, type ConnectOptions, connect, StoreError } from '../../../client/index.ts'
-import type { TlsOptions } from '../../../transport/tls-options.ts'
+import { type Client, type ConnectOptions, connect, StoreError } from '../../client/index.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
 import { type Answer, ask } from './ask.ts'
 import type { CoordinatorAnswer, ServerAnswer } from './read-status.ts'
 import { readStatus } from './read-status.ts'

@@ -1,6 +1,6 @@
 /** One question to an http door. */
-import { httpFailureText, httpGet } from '../../../transport/http-get.ts'
-import type { TlsOptions } from '../../../transport/tls-options.ts'
+import { httpFailureText, httpGet } from '../../transport/http-get.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
 
 export interface Answer {
   readonly text: string | null
