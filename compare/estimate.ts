@@ -3,7 +3,8 @@
  * as it goes.
  */
 import type { WorkloadSpec } from './load/task.ts'
-import type { Plan, PlannedPoint, Visit } from './plan.ts'
+import type { Plan } from './plan.ts'
+import type { PlannedPoint, Visit } from './visit.ts'
 import { WarmKinds } from './warm-up.ts'
 import { readShare } from './workloads.ts'
 

@@ -1,7 +1,8 @@
 /** The measurements of each experiment, as data. */
 import type { Loop, WorkloadSpec } from './load/task.ts'
-import type { Condition, PlannedPoint, PlanOptions, SystemShape, Visit } from './plan.ts'
-import type { Experiment } from './results.ts'
+import type { Experiment, PlanOptions } from './results.ts'
+import type { SystemShape } from './system.ts'
+import type { Condition, PlannedPoint, Visit } from './visit.ts'
 import { DEEP, mix, RECORDS, WRITES_MEANWHILE, YCSB_LETTERS, ycsb } from './workloads.ts'
 
 /** What sets a point apart; the rest is as usual. */

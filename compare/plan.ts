@@ -1,73 +1,18 @@
 /**
- * The plan of a comparison, as data. A *visit* starts one system in one condition, measures all points that
- * share the condition, and stops it. Rounds visit every system in turn and then begin again, so that an hour
+ * The plan of a comparison, as data. Rounds visit every system in turn and then begin again, so that an hour
  * in which the machine is slow meets all of them.
  */
 import { isIn, pointsAtHome, pointsElsewhere, sweeps } from './experiments.ts'
-import type { LoadTask, Loop, WorkloadSpec } from './load/task.ts'
-import { EXPERIMENTS, type Experiment } from './results.ts'
+import type { LoadTask } from './load/task.ts'
+import { EXPERIMENTS, type Experiment, type PlanOptions } from './results.ts'
 import { byName, GROUPS } from './summary.ts'
-import type { System, SystemOptions } from './system.ts'
-
-export interface PlanOptions {
-  readonly quick: boolean
-  readonly only: readonly Experiment[] | null
-  /** Ids; null: all that there are (of `--quick`: the short list). */
-  readonly systems: readonly string[] | null
-  /** Null: 5 for the headline, 1 for the sweeps and for `--quick`. */
-  readonly rounds: number | null
-  /** The length of one measured span; null: as long as the experiment takes. */
-  readonly seconds: number | null
-  readonly valueBytes: number
-  readonly outstanding: number
-  /** Ten million keys, too. */
-  readonly long: boolean
-}
-
-export interface PlannedPoint {
-  /** One measurement may belong to several. */
-  readonly experiments: readonly Experiment[]
-  readonly workload: WorkloadSpec
-  readonly loop: Loop
-  readonly x: number | null
-  /**
-   * `first`: only the system's first way to read, where ways to read are not what the experiment is about.
-   * `attached`: its first way in which each replica has a client of its own, if it has one.
-   */
-  readonly variants: 'all' | 'first' | 'attached'
-  /** The longest time for which new kinds of operations are warmed (see warm-up.ts). */
-  readonly warmingMsMax: number
-  /** The load runs so long before the measured span, also on a warm system. */
-  readonly warmUpMs: number
-  readonly measureMs: number
-  readonly bucketMs: number | null
-  /** A failure that is caused under load: SIGKILL to the process that plays a part, then its restart. */
-  readonly fault: { readonly part: string; readonly killAtMs: number; readonly restartAtMs: number } | null
-  /** The percentage of one core that each replica has; null: no limit. */
-  readonly quotaPercent: number | null
-  /** Runs beside it, from a load process of its own, and is recorded as a point too. */
-  readonly beside: { readonly workload: WorkloadSpec; readonly loop: Loop } | null
-}
-
-export interface Visit {
-  readonly round: number
-  readonly system: string
-  readonly durability: SystemOptions['durability']
-  readonly replicas: number
-  readonly chains: number
-  readonly effort: System['effort']
-  readonly points: readonly PlannedPoint[]
-}
-
-/** How a system is started. */
-export type Condition = Omit<Visit, 'points'>
+import type { SystemShape } from './system.ts'
+import type { PlannedPoint, Visit } from './visit.ts'
 
 export interface Plan {
   readonly rounds: number
   readonly visits: readonly Visit[]
 }
-
-export type SystemShape = Pick<System, 'id' | 'kind' | 'supports' | 'effort' | 'lacks' | 'onlyIfNamed'>
 
 /** The systems that `--quick` compares, where they are installed. */
 const QUICK_YARDSTICKS = ['bare-read', 'bare-relay']

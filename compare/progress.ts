@@ -2,9 +2,10 @@
 import cliProgress from 'cli-progress'
 import { durationText, planMs } from './estimate.ts'
 import { latencyText, rateText } from './number-text.ts'
-import type { Plan, Visit } from './plan.ts'
+import type { Plan } from './plan.ts'
 import type { Point, Run } from './results.ts'
 import { loopText, type RunnerProgress } from './runner.ts'
+import type { Visit } from './visit.ts'
 
 export class ProgressBar implements RunnerProgress {
   readonly #totalMs: number

@@ -3,7 +3,6 @@
  * it and from nothing else.
  */
 import type { LoadResult, Loop, WorkloadSpec } from './load/task.ts'
-import type { PlanOptions } from './plan.ts'
 import type { WarmUp } from './warm-up.ts'
 
 export const RESULTS_VERSION = 1
@@ -27,6 +26,21 @@ export interface Results {
   readonly figures: readonly Figure[]
   /** The systems that could not be measured, and why. */
   readonly problems: readonly { readonly system: string; readonly what: string }[]
+}
+
+export interface PlanOptions {
+  readonly quick: boolean
+  readonly only: readonly Experiment[] | null
+  /** Ids; null: all that there are (of `--quick`: the short list). */
+  readonly systems: readonly string[] | null
+  /** Null: 5 for the headline, 1 for the sweeps and for `--quick`. */
+  readonly rounds: number | null
+  /** The length of one measured span; null: as long as the experiment takes. */
+  readonly seconds: number | null
+  readonly valueBytes: number
+  readonly outstanding: number
+  /** Ten million keys, too. */
+  readonly long: boolean
 }
 
 export interface Machine {

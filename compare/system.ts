@@ -69,3 +69,5 @@ export interface System {
   /** @throws where it does not come up in time, with its last words. Nothing is left running then. */
   start(options: SystemOptions): Promise<RunningSystem>
 }
+
+export type SystemShape = Pick<System, 'id' | 'kind' | 'supports' | 'effort' | 'lacks' | 'onlyIfNamed'>

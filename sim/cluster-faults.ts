@@ -1,7 +1,6 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { SLOT_COUNT, slotOf } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
-import { presentChain } from './faults/targets.ts'
 import type { HarshModel } from './kernel/transport.ts'
 import { OtherCluster } from './other-cluster.ts'
 
@@ -158,3 +157,11 @@ function override(cluster: SimCluster, chain: string): boolean {
   cluster.operator.reset(config, best.name)
   return true
 }
+
+/**
+ * A plan names the chains of the beginning. If one of them has been removed, the newest chain stands for it.
+ */
+export const presentChain = (
+  cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },
+  chain: string,
+): string => (cluster.config(chain)?.removed ? (cluster.chains.at(-1) ?? chain) : chain)

@@ -1,7 +1,7 @@
 import type { Durability, Replication } from '../protocol/cluster.ts'
 import type { Environment } from './faults/plan.ts'
 import { SSD } from './kernel/disk.ts'
-import { LAN } from './kernel/network.ts'
+import { LAN } from './kernel/network-model.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
 export interface ClusterShape {

@@ -4,6 +4,8 @@
  * core consist of such members. The simulator does not need them: it runs whole coordinators
  * (`sim/coordinator`).
  */
+
+import type { LogEntry, SnapshotMeta } from '../coordinator/raft/entry.ts'
 import type {
   HardState,
   PersistRecord,
@@ -17,7 +19,6 @@ import type {
 import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from '../coordinator/raft/ids.ts'
 import { asLogIndex } from '../coordinator/raft/ids.ts'
 import type { RaftLimits } from '../coordinator/raft/limits.ts'
-import type { LogEntry, SnapshotMeta } from '../coordinator/raft/log.ts'
 import type { Membership } from '../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../coordinator/raft/messages.ts'
 import { createRaft, EMPTY_HARD_STATE, EMPTY_SNAPSHOT, type Raft } from '../coordinator/raft/state.ts'

@@ -7,14 +7,13 @@ import {
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'
-import type { Request } from './state.ts'
 
 /**
  * Everything that this client remembers of one chain. Its session makes a write that is tried twice happen
  * once (ARCHITECTURE §3.2, trap 13). The newest seq that it has seen keeps weak reads from going back in time
  * (ARCHITECTURE §3.3).
  */
-export class ChainSession {
+export class ChainSession<Request> {
   /**
    * The first write opens a session, and the first one after a session has lapsed opens another. Null: none
    * is open.

@@ -52,12 +52,12 @@ export interface Request {
   heedsMoves: boolean
   /** Servers that no longer keep the position to watch from. */
   lostAt: readonly string[]
-  session: ChainSession | null
+  session: ChainSession<Request> | null
   sessionId: SessionId | null
   requestNumber: RequestNumber | null
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** The session that this request opens for the client itself. Null: it is an application's request. */
-  readonly opens: ChainSession | null
+  readonly opens: ChainSession<Request> | null
 }
 
 interface Refresh {
@@ -77,7 +77,7 @@ export interface ClientState {
   readonly health: Health
   /** Servers that now belong to another cluster, as they have said. */
   readonly strangers: Set<string>
-  readonly sessions: Map<ChainId, ChainSession>
+  readonly sessions: Map<ChainId, ChainSession<Request>>
   /** Requests by the number of each try that may still be answered. */
   readonly calls: ShortLivedMap<number, Request>
   readonly waiting: Set<Request>
@@ -147,7 +147,7 @@ const NOBODY: readonly string[] = []
 export const createRequest = (
   state: ClientState,
   operation: Operation,
-  opens: ChainSession | null,
+  opens: ChainSession<Request> | null,
 ): Request => ({
   operation,
   phase: 'backing-off',
@@ -172,7 +172,7 @@ export const createRequest = (
   opens,
 })
 
-export function sessionOf(state: ClientState, chain: ChainId): ChainSession {
+export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Request> {
   let session = state.sessions.get(chain)
   if (session === undefined) {
     session = new ChainSession(state.limits.sessionWindowMax)

@@ -3,7 +3,7 @@ import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
-import { asSeq, type ChainId, type RequestId } from '../../protocol/ids.ts'
+import { asSeq, asSessionId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { ChainSession } from './chain-session.ts'
@@ -141,7 +141,7 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
  * Whether a write still needs a number. A transaction without writes may happen twice. It gets a number if
  * possible, so that it stays behind the writes before it.
  */
-const needsNumber = (state: ClientState, request: Request, session: ChainSession): boolean =>
+const needsNumber = (state: ClientState, request: Request, session: ChainSession<Request>): boolean =>
   state.exactlyOnce &&
   request.opens === null &&
   request.requestNumber === null &&
@@ -157,7 +157,7 @@ const onlyReads = ({ operation }: Request): boolean =>
  */
 function openSession(
   state: ClientState,
-  { session, chain, deadlineMs }: { session: ChainSession; chain: ChainId; deadlineMs: number },
+  { session, chain, deadlineMs }: { session: ChainSession<Request>; chain: ChainId; deadlineMs: number },
   out: ClientOutbox,
 ): void {
   const timeoutMs = deadlineMs - state.nowMs
@@ -179,7 +179,7 @@ function openSession(
 }
 
 /** Sends the writes that waited for the session, or for room in its window. */
-function drainQueue(state: ClientState, session: ChainSession, out: ClientOutbox): void {
+function drainQueue(state: ClientState, session: ChainSession<Request>, out: ClientOutbox): void {
   while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // it has given up meanwhile
@@ -298,7 +298,7 @@ export function complete(
   if (request.opens === null) out.complete(request.operation.id, result)
   else if (result.type === 'written') {
     request.opens.opening = null
-    request.opens.open(result.version as number as NonNullable<ChainSession['id']>)
+    request.opens.open(asSessionId(result.version))
     drainQueue(state, request.opens, out)
   }
   afterSettling(state, request, out)
@@ -327,7 +327,7 @@ export function fail(
 /** Fails the writes that need a session, because it cannot be opened. */
 function failQueue(
   state: ClientState,
-  session: ChainSession,
+  session: ChainSession<Request>,
   failure: { readonly code: ErrorCode; readonly message: string },
   out: ClientOutbox,
 ): void {

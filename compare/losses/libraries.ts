@@ -3,7 +3,6 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { connect } from '../../client/index.ts'
-import { redisPy, TAG } from './python-clients.ts'
 
 export interface Witness {
   /** Adds the mark to what the key holds, or writes it where the store cannot add. */
@@ -22,6 +21,9 @@ export interface Library {
   missing?(): string | null
   open(endpoints: readonly string[]): Promise<Witness>
 }
+
+/** Begins the keys at stores with slots, so that one leader takes all writes. */
+export const TAG = '{losses}'
 
 const split = (endpoint: string) => {
   const [host = '', port = ''] = endpoint.split(':')
@@ -98,7 +100,6 @@ export const REDIS_LIBRARIES: readonly Library[] = [
       return redisWitness(client, () => client.close())
     },
   },
-  redisPy,
 ]
 
 export const etcd3: Library = {

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { outputOf } from '../systems/installed.ts'
-import type { Library, Witness } from './libraries.ts'
+import { type Library, TAG, type Witness } from './libraries.ts'
 
 /** The second one has Debian's modules, also where another Python stands first in PATH. */
 const PYTHONS = ['python3', '/usr/bin/python3']
@@ -62,9 +62,6 @@ def read(key):
     except NoNodeError:
         return None
 `
-
-/** Begins the keys at stores with slots, so that one leader takes all writes. */
-export const TAG = '{losses}'
 
 /** @param client - connects, and defines what the worker calls. */
 function pythonLibrary(names: { name: string; module: string }, client: string, tag: string): Library {

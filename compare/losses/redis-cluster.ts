@@ -9,7 +9,7 @@ import { ask, serverPath } from '../systems/peer-process.ts'
 import { type Member, peerSystem } from '../systems/peer-system.ts'
 import { redisInfo, redisVersion } from '../systems/redis.ts'
 import { until } from '../until.ts'
-import { TAG } from './python-clients.ts'
+import { TAG } from './libraries.ts'
 import { openSlowLinks } from './slow-links.ts'
 
 const HOST = '127.0.0.1'

@@ -7,7 +7,7 @@ import { etcd } from '../systems/etcd.ts'
 import { jetstream } from '../systems/jetstream.ts'
 import { zookeeper } from '../systems/zookeeper.ts'
 import { catenaryClient, etcd3, type Library, natsKv, nodeZookeeper, REDIS_LIBRARIES } from './libraries.ts'
-import { kazoo } from './python-clients.ts'
+import { kazoo, redisPy } from './python-clients.ts'
 import { redisCluster } from './redis-cluster.ts'
 
 export interface Store {
@@ -24,8 +24,8 @@ export interface Store {
  */
 export const storesOf = (delayMs: number): readonly Store[] => [
   storeOf(catenarySystem('craq'), [catenaryClient]),
-  { ...storeOf(catenarySystem('redis'), REDIS_LIBRARIES), title: 'Catenary, Redis door' },
-  storeOf(redisCluster(delayMs), REDIS_LIBRARIES),
+  { ...storeOf(catenarySystem('redis'), [...REDIS_LIBRARIES, redisPy]), title: 'Catenary, Redis door' },
+  storeOf(redisCluster(delayMs), [...REDIS_LIBRARIES, redisPy]),
   storeOf(etcd, [etcd3]),
   storeOf(zookeeper, [nodeZookeeper, kazoo]),
   { ...storeOf(jetstream, [natsKv]), durability: 'relaxed' },

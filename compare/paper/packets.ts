@@ -3,7 +3,7 @@ import type { ReplicaEvent } from '../../chain/events.ts'
 import type { Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { resultBytes } from '../../protocol/entry.ts'
 import type { ChainId, RequestId } from '../../protocol/ids.ts'
-import type { MessagePrices } from '../../sim/kernel/network.ts'
+import type { MessagePrices } from '../../sim/kernel/network-model.ts'
 import type { Costs } from './costs.ts'
 
 export const DOOR = 'store'

@@ -3,11 +3,11 @@
  * our term.
  */
 import { invariant } from '../../protocol/invariants.ts'
+import { entryBytes, type LogEntry } from './entry.ts'
 import type { RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
-import type { LogEntry, RaftLog } from './log.ts'
-import { entryBytes } from './log.ts'
+import type { RaftLog } from './log.ts'
 import type { AppendEntries, Conflict, Matched } from './messages.ts'
 import type { Raft } from './state.ts'
 import { afterAllWrites, appendToLog, commitUpTo, truncateLog } from './state.ts'

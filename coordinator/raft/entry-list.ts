@@ -1,5 +1,5 @@
+import type { LogEntry } from './entry.ts'
 import { asLogIndex, type LogIndex, type Term } from './ids.ts'
-import type { LogEntry } from './log.ts'
 
 /** Number of entries that are packed together. */
 export const PACKED_TOGETHER = 256

@@ -1,5 +1,5 @@
+import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from './ids.ts'
-import type { LogEntry, SnapshotMeta } from './log.ts'
 import type { MemberRow } from './membership.ts'
 import type { RaftMessage } from './messages.ts'
 

@@ -1,23 +1,8 @@
 import { invariant } from '../../protocol/invariants.ts'
+import { entryBytes, type LogEntry, type SnapshotMeta } from './entry.ts'
 import { EntryList } from './entry-list.ts'
 import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
-
-export interface LogEntry {
-  readonly term: Term
-  readonly index: LogIndex
-  /** `null` is a no-op: the entry that each leader begins its term with (Raft §8). */
-  readonly command: Uint8Array | null
-}
-
-/** Identifies a snapshot: the state after the entry of this index and term. */
-export interface SnapshotMeta {
-  readonly lastIndex: LogIndex
-  readonly lastTerm: Term
-}
-
-/** Size of an entry, as every limit on bytes counts it. */
-export const entryBytes = (entry: LogEntry): number => (entry.command === null ? 0 : entry.command.length)
 
 /**
  * The replicated log, in memory, without the prefix that a snapshot stands for. It begins after `base`, which

@@ -3,9 +3,10 @@
  * any other, and counts as soon as it is in a member's log, committed or not. This file does not know when a
  * change is allowed.
  */
+
+import type { LogEntry } from './entry.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, asMemberId, NO_INDEX } from './ids.ts'
-import type { LogEntry } from './log.ts'
 
 /** One member in a configuration. */
 export interface MemberRow {

@@ -3,9 +3,9 @@
  * carries its sender's term: a lower one than ours is stale, a higher one makes us a follower (Raft §5.1).
  */
 
+import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
-import type { LogEntry, SnapshotMeta } from './log.ts'
 import type { Membership } from './membership.ts'
 import { membersOf } from './membership.ts'
 

@@ -1,8 +1,8 @@
 /** A leader's knowledge of one follower's log. */
 
+import type { SnapshotMeta } from './entry.ts'
 import type { LogIndex } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
-import type { SnapshotMeta } from './log.ts'
 
 /** A snapshot on its way to a follower, one chunk at a time. */
 export interface SnapshotTransfer {

@@ -4,10 +4,11 @@
  * needed.
  */
 import { invariant } from '../../protocol/invariants.ts'
+import type { LogEntry } from './entry.ts'
 import type { Proposal, RaftOutbox, RejectReason } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, NO_TERM, NO_WRITE } from './ids.ts'
-import type { LogEntry, RaftLog } from './log.ts'
+import type { RaftLog } from './log.ts'
 import type { AppendReply, Conflict } from './messages.ts'
 import type { Progress } from './progress.ts'
 import { becomePipelining, becomeProbing, becomeSnapshotting } from './progress.ts'

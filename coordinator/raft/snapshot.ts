@@ -3,10 +3,10 @@
  * needs entries which are gone; the bytes come from the runtime, so that a snapshot is never whole in memory.
  */
 import { invariant } from '../../protocol/invariants.ts'
+import type { SnapshotMeta } from './entry.ts'
 import type { RaftOutbox, SnapshotPart } from './events.ts'
 import type { MemberId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
-import type { SnapshotMeta } from './log.ts'
 import { membershipAt, newestOf } from './membership.ts'
 import type { SnapshotChunk, SnapshotReply } from './messages.ts'
 import type { SnapshotTransfer } from './progress.ts'

@@ -8,8 +8,8 @@ import type { Response, WriteRequest } from '../../protocol/zookeeper/ops.ts'
 import type { Command } from './command.ts'
 import { reap } from './reaper.ts'
 import { abandonReconfig, beginReconfig, type ReconfigProgress } from './reconfig.ts'
-import type { Change, Edit, Transaction } from './transaction.ts'
-import type { Owner, Session, ZnodeTree } from './tree.ts'
+import type { Transaction } from './transaction.ts'
+import type { Change, Edit, Owner, Session, ZnodeTree } from './tree.ts'
 import { applyMulti, applyOp, endSession, setAcl } from './writes.ts'
 
 export interface ApplyResult {

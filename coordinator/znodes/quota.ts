@@ -5,8 +5,7 @@
  * what would grow beyond them. Only the quota nearest above a znode counts.
  */
 import { governedPathOf, LIMITS_NAME, parentOf, QUOTA_ROOT, ROOT, STATS_NAME, statedPathOf } from './paths.ts'
-import type { Edit } from './transaction.ts'
-import { nodeAt, replaceData, type ZnodeTree } from './tree.ts'
+import { type Edit, nodeAt, replaceData, type ZnodeTree } from './tree.ts'
 
 interface Usage {
   readonly count: number

@@ -2,9 +2,8 @@
  * Deletes containers and TTL znodes whose time has come. The leader looks for them now and then; its proposal
  * is judged again when it is applied.
  */
-import type { Edit } from './transaction.ts'
 import { removeNode } from './transaction.ts'
-import type { Znode, ZnodeTree } from './tree.ts'
+import type { Edit, Znode, ZnodeTree } from './tree.ts'
 
 /** A container that never had a child has this long to get one. */
 export const UNUSED_CONTAINER_MS = 5 * 60_000

@@ -14,8 +14,8 @@ import {
   textOfRows,
   wantedRows,
 } from './ensemble-rows.ts'
-import type { Change, Transaction } from './transaction.ts'
-import { nodeAt, replaceData, statOf, type ZnodeTree } from './tree.ts'
+import type { Transaction } from './transaction.ts'
+import { type Change, nodeAt, replaceData, statOf, type ZnodeTree } from './tree.ts'
 import { nextVersion } from './writes.ts'
 
 export const CONFIG_PATH = '/zookeeper/config'

@@ -1,29 +1,8 @@
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { Acl } from '../../protocol/zookeeper/records.ts'
 import type { Identities } from './identities.ts'
 import { parentOf } from './paths.ts'
 import { countInQuota } from './quota.ts'
-import { attach, detach, nodeAt, type Session, type Znode, type ZnodeTree } from './tree.ts'
-
-/** One change that may fire watches. */
-export interface Change {
-  readonly type: 'created' | 'deleted' | 'data-changed'
-  readonly path: string
-  /** Access list of the changed node when it happened: a client that may not read the node is not told. */
-  readonly acl: readonly Acl[]
-  readonly parentAcl: readonly Acl[]
-}
-
-/** The changes that one entry makes to the tree. */
-export interface Edit {
-  readonly tree: ZnodeTree
-  readonly zxid: number
-  readonly timeWallMs: number
-  /** The changes, in the order in which watches must fire. */
-  readonly changes: Change[]
-  /** Undoes every change so far, last one first. */
-  readonly undo: (() => void)[]
-}
+import { attach, detach, type Edit, nodeAt, type Session, type Znode } from './tree.ts'
 
 /** An edit that a client asks for. */
 export interface Transaction extends Edit {

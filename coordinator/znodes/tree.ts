@@ -80,6 +80,26 @@ export interface ZnodeTree {
   reconfig: string | null
 }
 
+/** One change that may fire watches. */
+export interface Change {
+  readonly type: 'created' | 'deleted' | 'data-changed'
+  readonly path: string
+  /** Access list of the changed node when it happened: a client that may not read the node is not told. */
+  readonly acl: readonly Acl[]
+  readonly parentAcl: readonly Acl[]
+}
+
+/** The changes that one entry makes to the tree. */
+export interface Edit {
+  readonly tree: ZnodeTree
+  readonly zxid: number
+  readonly timeWallMs: number
+  /** The changes, in the order in which watches must fire. */
+  readonly changes: Change[]
+  /** Undoes every change so far, last one first. */
+  readonly undo: (() => void)[]
+}
+
 export const bareTree = (zxid: number): ZnodeTree => ({
   zxid,
   nodes: new Map(),

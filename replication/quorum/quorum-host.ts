@@ -9,6 +9,7 @@ import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
 import type { Procedures } from '../../chain/procedures.ts'
 import { failure, refuseWriteFields } from '../../chain/refusals.ts'
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
 import {
   asMemberId,
@@ -17,7 +18,6 @@ import {
   type MemberId,
   type ProposalId,
 } from '../../coordinator/raft/ids.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'

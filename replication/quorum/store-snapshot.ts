@@ -3,8 +3,8 @@
  * which is enough for a comparison, but not for a store of gigabytes.
  */
 import type { CleanStore } from '../../chain/clean-store.ts'
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'

@@ -1,7 +1,8 @@
 /** The parts of its process that a member of the ensemble needs. */
+
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { Rng } from '../../coordinator/raft/events.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
 import type { MemberRow } from '../../coordinator/raft/membership.ts'
 import type { Timers } from '../../protocol/timers.ts'
 import type { HostFacts } from '../doors/zookeeper/server-sight.ts'

@@ -7,9 +7,9 @@
  * proposes what has come together, each peer gets one body, each client one write, and the log one append.
  */
 
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asMemberId, asReadId, type MemberId, type ReadId, type WriteId } from '../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../coordinator/raft/limits.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { newestOf } from '../../coordinator/raft/membership.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { Command } from '../../coordinator/znodes/command.ts'

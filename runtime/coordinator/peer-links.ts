@@ -2,9 +2,10 @@
  * Collects what a turn has to say to each peer: one body when the turn ends, or more where it would get too
  * long.
  */
+
+import { entryBytes } from '../../coordinator/raft/entry.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import { asMemberId } from '../../coordinator/raft/ids.ts'
-import { entryBytes } from '../../coordinator/raft/log.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { encodeBody, type PeerMessage, toWireArray } from './peer-messages.ts'
 

@@ -3,6 +3,7 @@
  * must be done.
  */
 
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type {
   HardState,
   Proposal,
@@ -16,7 +17,6 @@ import type {
 import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from '../../coordinator/raft/ids.ts'
 import { asProposalId } from '../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/limits.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 import type { MemberRow, Membership } from '../../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import { createRaft, type Raft } from '../../coordinator/raft/state.ts'

@@ -2,10 +2,11 @@
  * Records of the coordinator's log on disk. A restart reads them in order: each says what has become of the
  * hard state or of the Raft log since the one before it.
  */
+
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { HardState } from '../../coordinator/raft/events.ts'
 import type { LogIndex } from '../../coordinator/raft/ids.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../coordinator/raft/ids.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 
 export type RaftRecord =
   | { readonly type: 'hard-state'; readonly hardState: HardState }

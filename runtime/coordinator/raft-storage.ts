@@ -1,7 +1,8 @@
 /** Keeps what a member must not forget (Raft, Figure 2): term, vote and log, in one write-ahead log. */
+
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { HardState, PersistRecord } from '../../coordinator/raft/events.ts'
 import type { LogIndex, WriteId } from '../../coordinator/raft/ids.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { EMPTY_HARD_STATE, EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
 import { WalCorruptError } from '../storage/wal/errors.ts'
 import type { WalRecord } from '../storage/wal/replay.ts'

@@ -1,5 +1,5 @@
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { WriteId } from '../../coordinator/raft/ids.ts'
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { type FsyncPolicy, openWal, type Wal } from '../storage/wal/wal.ts'
 import { RaftStorage, type StoredRaft } from './raft-storage.ts'
 

@@ -1,4 +1,4 @@
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { MemberPorts } from './member-ports.ts'
 import type { MemberSettings } from './options.ts'
 import type { StateMachine, StateSnapshot } from './state-machine.ts'

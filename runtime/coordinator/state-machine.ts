@@ -2,8 +2,9 @@
  * The replicated state at this member: the znode tree, and what else the ensemble shares. Entries come in log
  * order.
  */
+
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
-import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../../coordinator/raft/membership.ts'
 import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
 import { type ApplyResult, apply } from '../../coordinator/znodes/apply.ts'

@@ -1,6 +1,7 @@
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
 import type { Timer, Timers } from '../../protocol/timers.ts'
-import type { Network, Link as SimLink } from '../kernel/network.ts'
+import type { Link as SimLink } from '../kernel/connection.ts'
+import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**

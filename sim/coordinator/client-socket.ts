@@ -1,6 +1,6 @@
 import type { ClientConnection, ClientSocket } from '../../runtime/doors/zookeeper/client-connection.ts'
 import type { ZookeeperDoor } from '../../runtime/doors/zookeeper/door.ts'
-import type { Link, LinkEvents } from '../kernel/network.ts'
+import type { Link, LinkEvents } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**

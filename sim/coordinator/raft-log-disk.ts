@@ -1,6 +1,7 @@
 /** A member's write-ahead log on a simulated disk, under the real `RaftStorage`. */
+
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { WriteId } from '../../coordinator/raft/ids.ts'
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { RaftStorage, type RecordLog, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { type SimDisk, SimLog } from '../kernel/disk.ts'

@@ -2,8 +2,8 @@
  * A member's snapshots on a simulated disk: like runtime/coordinator/snapshot-files.ts, but without files.
  */
 
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
-import type { SnapshotMeta } from '../../coordinator/raft/log.ts'
 import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
 import { joined } from '../../protocol/joined.ts'
 import type { Recovered } from '../../runtime/coordinator/member-ports.ts'

@@ -2,7 +2,6 @@ import type { Rng } from '../kernel/rng.ts'
 import type { HarshModel } from '../kernel/transport.ts'
 import { DEFAULT_KINDS, FAULTS_OF_CACHES, type FaultKind, LOSSES_OF_THE_TREE } from './kinds.ts'
 import type { Deed, Environment, FaultAction, FaultPlan, PartitionShape, Target } from './plan.ts'
-import { drawOldLeader } from './storm.ts'
 
 export interface DrawOptions {
   /** Seed of the plan. The other dice of the run are made from it. */
@@ -400,3 +399,13 @@ function drawRate(rng: Rng): number {
 
 /** Rounds to few digits, so that a plan is easy to read. */
 const roughly = (value: number) => Math.round(value * 10_000) / 10_000
+
+/** Draws the scene of `OldLeader`. */
+export function drawOldLeader(rng: Rng): Deed {
+  return {
+    type: 'old-leader',
+    meanwhile: rng.pick(['commits', 'nothing'] as const),
+    tail: rng.scale(1, 12),
+    downMs: rng.scale(1, 200),
+  }
+}

@@ -1,5 +1,5 @@
 import type { Rng } from '../kernel/rng.ts'
-import type { DrawOptions } from './draw.ts'
+import { type DrawOptions, drawOldLeader } from './draw.ts'
 import type { FaultKind } from './kinds.ts'
 import type { Deed, Environment, FaultAction, FaultPlan, Target } from './plan.ts'
 
@@ -76,16 +76,6 @@ function drawEchoes(rng: Rng, { coordinators, clients, durationMs }: DrawOptions
       actions.push({ kind, atMs: Math.round(at), deed: { type: kind, a, b: { role: 'process', name } } })
   }
   return actions
-}
-
-/** Draws the scene of `OldLeader`. */
-export function drawOldLeader(rng: Rng): Deed {
-  return {
-    type: 'old-leader',
-    meanwhile: rng.pick(['commits', 'nothing'] as const),
-    tail: rng.scale(1, 12),
-    downMs: rng.scale(1, 200),
-  }
 }
 
 function drawTrouble(dice: Dice, gaps: readonly [number, number]): FaultAction[] {

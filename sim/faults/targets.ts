@@ -1,6 +1,6 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
-import type { FaultTarget } from '../cluster-faults.ts'
+import { type FaultTarget, presentChain } from '../cluster-faults.ts'
 import type { ClusterSight } from '../observer/sight.ts'
 import type { Target } from './plan.ts'
 
@@ -27,14 +27,6 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
     }
   }
 }
-
-/**
- * A plan names the chains of the beginning. If one of them has been removed, the newest chain stands for it.
- */
-export const presentChain = (
-  cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },
-  chain: string,
-): string => (cluster.config(chain)?.removed ? (cluster.chains.at(-1) ?? chain) : chain)
 
 function moverOf(cluster: FaultTarget, part: 'manager' | 'from' | 'to'): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])

@@ -1,7 +1,44 @@
-import type { Acceptor, Link, LinkEvents, Network } from './network.ts'
-import type { Parcel, ParcelDeed, ParcelSight } from './parcel.ts'
+import type { NetworkModel } from './network-model.ts'
+import type { NetworkWatcher, Parcel, ParcelDeed, ParcelSight } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
+
+/**
+ * Receives the events of one end of a link. `onDown` comes at most once, as the last event, and not at an end
+ * that has closed the link itself.
+ */
+export interface LinkEvents {
+  onOpen?(): void
+  onReceive(body: unknown): void
+  onDown(reason: string): void
+}
+
+/**
+ * One end of a connection between two processes. Messages arrive in order until the link breaks, which loses
+ * those on their way.
+ */
+export interface Link {
+  readonly peer: string
+  readonly open: boolean
+  send(body: unknown): void
+  close(): void
+}
+
+/** Decides on an incoming connection. It returns the receiver of the link's events, or null to refuse. */
+export type Acceptor = (link: Link, from: string) => LinkEvents | null
+
+/** The part of the network that a connection uses. */
+interface Medium {
+  readonly model: NetworkModel
+  readonly watcher: NetworkWatcher | null
+  delivered: number
+  isCut(a: string, b: string): boolean
+  latencyUs(a: string, b: string): number
+  patienceUs(): number
+  chance(probability: number): boolean
+  nextParcelId(): number
+  forget(connection: Connection): void
+}
 
 interface End {
   readonly process: SimProcess
@@ -33,7 +70,7 @@ interface End {
 /** Both ends of a connection, and the messages between them. */
 export class Connection {
   readonly dialler: Link
-  readonly #network: Network
+  readonly #network: Medium
   readonly #scheduler: Scheduler
   readonly #near: End
   readonly #to: string
@@ -49,7 +86,7 @@ export class Connection {
   #cutNumber = 0
 
   constructor(
-    network: Network,
+    network: Medium,
     scheduler: Scheduler,
     { from, to, door, events }: { from: SimProcess; to: string; door: string; events: LinkEvents },
   ) {

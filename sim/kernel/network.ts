@@ -1,64 +1,12 @@
-import { Connection } from './connection.ts'
+import { type Acceptor, Connection, type Link, type LinkEvents } from './connection.ts'
+import { LAN, type NetworkModel } from './network-model.ts'
 import type { NetworkWatcher, ParcelDeed, ParcelSight } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import type { Scheduler } from './scheduler.ts'
 
-/** Times of a network, in microseconds. They are drawn anew for every run. */
-export interface NetworkModel {
-  /** Time that most messages take one way: from, to. */
-  readonly latencyUs: readonly [number, number]
-  /** This share of messages takes up to ten times as long. Messages behind them on the same link wait. */
-  readonly slowShare: number
-  /** A cut link breaks after this time: from, to. Until then messages wait, and arrive if the cut heals. */
-  readonly breakAfterUs: readonly [number, number]
-  /** A dial to a host that does not answer fails after this time. */
-  readonly dialTimeoutUs: number
-  /** Absent: messages cost nothing but their latency. */
-  readonly prices?: MessagePrices
-}
-
-/** The cost of a message at its two ends, in microseconds. Only worlds that measure have one. */
-export interface MessagePrices {
-  /** Time that the sender's network card needs for it. The latency begins after that. */
-  cardUs(body: unknown): number
-  /** Time that the receiver is busy with it. Its effects come after that. */
-  cpuUs(body: unknown): number
-}
-
-export const LAN: NetworkModel = {
-  latencyUs: [50, 500],
-  slowShare: 0.01,
-  breakAfterUs: [300_000, 5_000_000],
-  dialTimeoutUs: 1_000_000,
-}
-
 /** Greatest latency, however much a link is slowed down. */
 const SLOWEST_US = 5_000_000
-
-/**
- * Receives the events of one end of a link. `onDown` comes at most once, as the last event, and not at an end
- * that has closed the link itself.
- */
-export interface LinkEvents {
-  onOpen?(): void
-  onReceive(body: unknown): void
-  onDown(reason: string): void
-}
-
-/**
- * One end of a connection between two processes. Messages arrive in order until the link breaks, which loses
- * those on their way.
- */
-export interface Link {
-  readonly peer: string
-  readonly open: boolean
-  send(body: unknown): void
-  close(): void
-}
-
-/** Decides on an incoming connection. It returns the receiver of the link's events, or null to refuse. */
-export type Acceptor = (link: Link, from: string) => LinkEvents | null
 
 /**
  * All connections between processes. Cuts and delays belong to ordered pairs: messages from `a` to `b` may be

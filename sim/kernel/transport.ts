@@ -1,4 +1,5 @@
-import type { Link, LinkEvents, Network } from './network.ts'
+import type { Link, LinkEvents } from './connection.ts'
+import type { Network } from './network.ts'
 import type { SimProcess } from './process.ts'
 
 /**

@@ -1,4 +1,5 @@
-import { LAN, Network, type NetworkModel } from './network.ts'
+import { Network } from './network.ts'
+import { LAN, type NetworkModel } from './network-model.ts'
 import { type Kernel, SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'

@@ -1,6 +1,6 @@
+import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import type { LogIndex, Term } from '../../coordinator/raft/ids.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
-import type { LogEntry } from '../../coordinator/raft/log.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import { must } from '../rules/violation.ts'
 import type { ClusterSight, CoordinatorSight } from './sight.ts'

@@ -1,3 +1,4 @@
+import type { LogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
 import { MEMBER } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -30,7 +31,6 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import type { ServerHooks } from './observed.ts'
 import { SimMemory } from './sim-memory.ts'
 import { SimStore } from './sim-store.ts'
 import { DurableIndex, SimWal } from './sim-wal.ts'
@@ -68,6 +68,28 @@ interface SimDataServerOptions {
   /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
   readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
+}
+
+/**
+ * An observer of data servers. Each hook is called from inside a turn of the server: it may look, and changes
+ * nothing.
+ */
+interface ServerHooks {
+  /** A record was written to the log. It is not synced yet. */
+  onAppended?(server: SimDataServer, chain: ChainId, record: LogRecord): void
+  /** An entry was applied to the clean store, perhaps not for the first time. */
+  onCommitted?(server: SimDataServer, chain: ChainId, entry: Entry): void
+  /** A tail says under its lease what is committed in this epoch. */
+  onVersionAnswered?(server: SimDataServer, replica: Replica, epoch: number): void
+  /** `onVersionAnswered` has thrown, and now this answer leaves the server. Absent: that ends the process. */
+  onWrongVersion?(server: SimDataServer, wrong: unknown): void
+  /**
+   * Called before each message of another server. The function that it returns is called after the message
+   * was handled.
+   */
+  fence?(replica: Replica, message: ChainMessage): (() => void) | null
+  /** Called between two messages that arrived together from another server. */
+  onMessage?(server: SimDataServer): void
 }
 
 const FSYNC = { sync: 'sync', interval: 'interval', memory: 'never' } as const satisfies Record<

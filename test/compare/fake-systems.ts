@@ -2,10 +2,11 @@
 
 import type { TargetSpec } from '../../compare/load/target.ts'
 import type { LoadResult, LoadTask } from '../../compare/load/task.ts'
-import type { Plan, PlannedPoint, Visit } from '../../compare/plan.ts'
+import type { Plan } from '../../compare/plan.ts'
 import type { RunnerOptions, RunnerProgress, RunnerTools } from '../../compare/runner.ts'
 import { ResultsStore } from '../../compare/store-results.ts'
 import type { RunningSystem, System } from '../../compare/system.ts'
+import type { PlannedPoint, Visit } from '../../compare/visit.ts'
 import { mix } from '../../compare/workloads.ts'
 import { fixtureResults } from './fixture.ts'
 

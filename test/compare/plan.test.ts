@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { ALL_SYSTEMS } from '../../compare/all-systems.ts'
 import { planMs } from '../../compare/estimate.ts'
-import { makePlan, type PlanOptions } from '../../compare/plan.ts'
-import { EXPERIMENTS } from '../../compare/results.ts'
+import { makePlan } from '../../compare/plan.ts'
+import { EXPERIMENTS, type PlanOptions } from '../../compare/results.ts'
 import { fakeSystem, fakeWorld } from './fake-systems.ts'
 
 const OPTIONS: PlanOptions = {

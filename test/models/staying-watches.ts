@@ -1,5 +1,5 @@
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
-import type { Change } from '../../coordinator/znodes/transaction.ts'
+import type { Change } from '../../coordinator/znodes/tree.ts'
 import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
 import type { Request } from '../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'

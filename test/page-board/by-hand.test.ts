@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type Link, Network } from '../../sim/kernel/network.ts'
+import type { Link } from '../../sim/kernel/connection.ts'
+import { Network } from '../../sim/kernel/network.ts'
 import type { ParcelDeed } from '../../sim/kernel/parcel.ts'
 import { type Kernel, SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { type Link, Network } from '../../sim/kernel/network.ts'
+import type { Link } from '../../sim/kernel/connection.ts'
+import { Network } from '../../sim/kernel/network.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Scheduler } from '../../sim/kernel/scheduler.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { LAN } from '../../sim/kernel/network.ts'
+import { LAN } from '../../sim/kernel/network-model.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { World } from '../../sim/kernel/world.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../coordinator/raft/limits.ts'
-import type { LogEntry } from '../../coordinator/raft/log.ts'
 import { createRaft, EMPTY_SNAPSHOT, type Raft } from '../../coordinator/raft/state.ts'
 import { RaftObserver } from '../../sim/observer/raft-observer.ts'
 

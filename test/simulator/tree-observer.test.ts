@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
-import type { LogEntry } from '../../coordinator/raft/log.ts'
 import { type Command, type CommandOp, encodeCommand } from '../../coordinator/znodes/command.ts'
 import { newZnode, type Owner, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { type ChainConfig, configToJson } from '../../protocol/chain-config.ts'

@@ -7,8 +7,7 @@
  * beforehand, stepped through like slides), a history that the reader may change, and a race of protocols.
  */
 import type { Plot } from '../board/told-run.ts'
-import type { Conditions } from '../race/conditions.ts'
-import type { RaceStop } from '../race/races.ts'
+import type { Conditions, ProtocolName } from '../race/conditions.ts'
 import type { StageFrame } from '../stage/frame.ts'
 import type { Bar } from './bars.ts'
 
@@ -96,4 +95,11 @@ export interface RaceScenario extends Named {
   readonly kind: 'race'
   readonly conditions: Conditions
   readonly stops: readonly RaceStop[]
+}
+
+export interface RaceStop {
+  readonly atMs: number
+  readonly text: string
+  /** The protocols to look at. */
+  readonly look: readonly ProtocolName[]
 }

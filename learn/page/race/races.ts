@@ -1,5 +1,5 @@
 /** The races of chapter 15. test/page-chapters/races.test.ts holds each sentence to its run. */
-import type { RaceScenario } from '../chapters/chapter.ts'
+import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
 import {
   type Conditions,
   HEALTHY,
@@ -8,13 +8,6 @@ import {
   type ProtocolName,
   RACE_MS,
 } from './conditions.ts'
-
-export interface RaceStop {
-  readonly atMs: number
-  readonly text: string
-  /** The protocols to look at. */
-  readonly look: readonly ProtocolName[]
-}
 
 const CRASH_MS = 1000
 /** No protocol has noticed the crash yet at this time. */

@@ -1,6 +1,12 @@
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import type { Travelling } from './raft-board.ts'
+
+/** A message on its way, which is drawn as an arrow. */
+export interface Travelling {
+  readonly from: string
+  readonly to: string
+  readonly message: RaftMessage
+}
 
 /** The text on the arrow. */
 export function labelOf(message: RaftMessage): string {

@@ -4,17 +4,17 @@
  * wave is a frame.
  */
 
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
-import type { LogEntry } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { Raft } from '../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { EMPTY_DISK, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
 import type { Drawn, StageArrow, StageFrame, StageNode, StageSlot } from '../stage/frame.ts'
-import { captionOf, fieldsOf, labelOf } from './captions.ts'
+import { captionOf, fieldsOf, labelOf, type Travelling } from './captions.ts'
 
 interface RaftBoardSetup {
   /** The terms of each log's entries, from index 1. */
@@ -23,12 +23,6 @@ interface RaftBoardSetup {
   readonly term?: number
   /** Leaves out the rule that a higher last term beats a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
-}
-
-export interface Travelling {
-  readonly from: string
-  readonly to: string
-  readonly message: RaftMessage
 }
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }

@@ -1,8 +1,10 @@
 /** One coordinator as the exploration sees it, and what an event does to it. */
+
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asProposalId, type MemberId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
-import { type LogEntry, RaftLog } from '../../../coordinator/raft/log.ts'
+import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { Raft } from '../../../coordinator/raft/state.ts'
 import { WriteLedger } from '../../../coordinator/raft/write-ledger.ts'

@@ -1,7 +1,6 @@
 /** Lines down the chart at times worth naming; where empty time is cut, a band. */
-import type { Window } from './chart.ts'
 import { shape } from './elements.ts'
-import { AXIS, firstAtLeast, timeAt, timeText } from './scale.ts'
+import { AXIS, firstAtLeast, timeAt, timeText, type Window } from './scale.ts'
 import { data, state } from './state.ts'
 
 const TICKS_MAX = 300

@@ -1,8 +1,7 @@
 /** The operations: bars with a label, or blocks where there are too many. */
-import type { Window } from './chart.ts'
 import { fitting, shape } from './elements.ts'
 import { factsOf } from './facts.ts'
-import { AXIS, barHeight, endOf, startOf, yOf } from './scale.ts'
+import { AXIS, barHeight, endOf, startOf, type Window, yOf } from './scale.ts'
 import { state } from './state.ts'
 import type { Bar } from './view.ts'
 

@@ -12,6 +12,7 @@ import {
   gutter,
   measure,
   pointYOf,
+  type Window,
   xOf,
 } from './scale.ts'
 import { art, chart, count, data, find, state, view } from './state.ts'
@@ -21,18 +22,6 @@ const POINTS_MAX = 350
 const PRINTED_HEIGHT_MAX = 1400
 const NO_FURTHER = 'this order gets no further'
 const NO_FURTHER_WIDTH = 188
-
-/** The part of the chart that is in the window. */
-export interface Window {
-  readonly view: View
-  readonly width: number
-  readonly height: number
-  readonly left: number
-  readonly top: number
-  readonly gutter: number
-  /** The place of a step in the window. */
-  x(step: number): number
-}
 
 let isPending = false
 

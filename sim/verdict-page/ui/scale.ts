@@ -7,6 +7,18 @@ export const ZOOM_MAX = 240
 const PADDING = 26
 const PRINTED_WIDTH = 1180
 
+/** The part of the chart that is in the window. */
+export interface Window {
+  readonly view: View
+  readonly width: number
+  readonly height: number
+  readonly left: number
+  readonly top: number
+  readonly gutter: number
+  /** The place of a step in the window. */
+  x(step: number): number
+}
+
 let measured = 0
 
 /** Asking the browser for a width in the middle of a drawing would make it lay the page out each time. */

@@ -4,11 +4,11 @@
  * five properties of Raft (Figure 3) are checked after every step.
  */
 
+import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import type { LogIndex, MemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asMemberId, asProposalId, asReadId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
-import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/log.ts'
 import type { MemberRow, Membership } from '../../../coordinator/raft/membership.ts'
 import { membershipAt, newestOf } from '../../../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'

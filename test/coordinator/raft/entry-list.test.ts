@@ -1,8 +1,8 @@
 /** A list of entries against a plain array, over random operations. */
 import { describe, expect, test } from 'vitest'
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { EntryList, PACKED_TOGETHER } from '../../../coordinator/raft/entry-list.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
-import type { LogEntry } from '../../../coordinator/raft/log.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const TURNS = 60

@@ -1,7 +1,7 @@
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
-import type { LogEntry } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import type { Leader } from '../../../coordinator/raft/state.ts'
 import {

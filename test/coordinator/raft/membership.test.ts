@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RejectReason } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
-import type { LogEntry } from '../../../coordinator/raft/log.ts'
 import { decodeMembership, encodeMembership, type MemberRow } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 

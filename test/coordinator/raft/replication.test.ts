@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { MemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
-import type { LogEntry } from '../../../coordinator/raft/log.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { AppendEntries, Conflict } from '../../../coordinator/raft/messages.ts'
 import { nextAfterConflict } from '../../../coordinator/raft/replication.ts'

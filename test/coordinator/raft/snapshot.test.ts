@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
-import type { SnapshotMeta } from '../../../coordinator/raft/log.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { Change } from '../../../coordinator/znodes/transaction.ts'
+import type { Change } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { WATCHER_TYPES, type WatcherType } from '../../../protocol/zookeeper/ops.ts'
 import { WatchList } from '../../models/watch-list.ts'

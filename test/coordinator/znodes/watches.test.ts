@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Change } from '../../../coordinator/znodes/transaction.ts'
+import type { Change } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 

@@ -1,8 +1,6 @@
 import { type ComponentType, createContext } from 'preact'
 import type { ProcessView } from '../../board/view.ts'
-import { NodeMenu } from './node-menu.tsx'
-
-export type NodeKind = 'server' | 'coordinator'
+import { type NodeKind, NodeMenu } from './node-menu.tsx'
 
 /** The parts of a card that differ between a run in this page and real processes. */
 export interface CardParts {

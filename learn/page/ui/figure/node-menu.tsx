@@ -4,7 +4,8 @@ import type { ProcessState, ProcessView } from '../../board/view.ts'
 import { Choice, Menu } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
-import type { NodeKind } from './card-parts.ts'
+
+export type NodeKind = 'server' | 'coordinator'
 
 const SLOW_MS = 50
 

@@ -3,8 +3,8 @@ import { type MutantName, mutantText } from '../../board/mutants.ts'
 import { memo } from '../parts/memo.tsx'
 import { Choice, Menu } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageState, usePage } from '../run/page.ts'
-import { setTheme, type Theme } from '../run/theme.ts'
+import { type PageState, type Theme, usePage } from '../run/page.ts'
+import { setTheme } from '../run/theme.ts'
 
 const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
   system: ['light', '◐'],

@@ -2,9 +2,11 @@ import { createContext } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { Scenario } from '../../chapters/chapter.ts'
 import { type Painter, Runner } from './runner.ts'
-import type { Shade, Theme } from './theme.ts'
 
 export type Route = { readonly type: 'board' } | { readonly type: 'live' }
+
+export type Theme = 'system' | 'light' | 'dark'
+export type Shade = 'light' | 'dark'
 
 /** The state of the page, apart from the run itself. */
 export interface PageState {

@@ -1,7 +1,4 @@
-import type { Page } from './page.ts'
-
-export type Theme = 'system' | 'light' | 'dark'
-export type Shade = 'light' | 'dark'
+import type { Page, Shade, Theme } from './page.ts'
 
 const DARK = matchMedia('(prefers-color-scheme: dark)')
 
