@@ -62,7 +62,7 @@ export async function startCoordinatorProcess(
   if (secret !== null) noteBroker(options.transport, logger)
   let failure: Error | null = null
   const tls = NodeTls.of(options.tls ?? null, logger)
-  const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, log: logger })
+  const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
   const member = await startCoordinator({

@@ -27,7 +27,7 @@ export async function startManagerProcess(
 ): Promise<{ stop(): Promise<void> }> {
   const { http: listen, secret = null, formerSecret = null, tls: files = null, ...managerOptions } = options
   const tls = NodeTls.of(files, options.logger)
-  const guard = guardOf({ secret, former: formerSecret, tls, log: options.logger })
+  const guard = guardOf({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const manager = startManager({ ...managerOptions, access })
   const ports = nodeControlPorts(options.logger, access)

@@ -20,7 +20,7 @@ interface GuardOptions {
   readonly secret: GuardSecret | null
   readonly former?: TreeSecret | null
   readonly tls: NodeTls | null
-  readonly log: Logger
+  readonly logger: Logger
 }
 
 export interface Guard {
@@ -40,11 +40,11 @@ export interface Guard {
  * @param former - the secret that may still protect the tree.
  * @throws others would not accept this process as a member of the cluster.
  */
-export function guardOf({ secret, former = null, tls, log }: GuardOptions): Guard {
+export function guardOf({ secret, former = null, tls, logger }: GuardOptions): Guard {
   const tree = treeAccess(secret, former)
-  const users = new Users(log)
+  const users = new Users(logger)
   if (secret !== null) {
-    const logins = new Logins({ users, memberPassword: secret.httpPassword, log })
+    const logins = new Logins({ users, memberPassword: secret.httpPassword, log: logger })
     return { tree, users, logins, certificates: null }
   }
   if (tls?.mutual !== true) return { tree, users: null, logins: null, certificates: null }

@@ -99,7 +99,7 @@ export class DataServer {
     this.#options = options
     this.#ports = ports
     this.#shares = new LinkShares(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
-    this.#reconfigurations = new Reconfigurations(options.id, ports.log)
+    this.#reconfigurations = new Reconfigurations(options.id, ports.logger)
     this.#incarnation = options.incarnation
     const { replication = 'craq' } = options
     this.#makeHost = options.makeHost ?? chainHosts(replication)
@@ -134,7 +134,7 @@ export class DataServer {
     this.incoming = new Incoming({
       clusterId: options.clusterId,
       ...{ view: this.view, hosts: this.#hosts, clients: this.#door, doors: this.doors },
-      ...{ fanOut: this.#fanOut, turn: this.#turn, log: ports.log },
+      ...{ fanOut: this.#fanOut, turn: this.#turn, logger: ports.logger },
       onStranger: (server) => options.onStranger?.(server),
     })
     this.#parts = {
@@ -142,7 +142,7 @@ export class DataServer {
       tellChain: (chain, to, message) => this.#tellChain(chain, to, message),
       isSynced: () => this.durability.policy === 'sync',
       peers: (options.fanOutBytes ?? null) === null ? this.#outgoing : this.#fanOut,
-      logger: ports.log,
+      logger: ports.logger,
       onReport: options.onReport,
       onStorageFailed: (error) => this.failStorage(error),
       onBug: ports.onBug,
@@ -156,7 +156,7 @@ export class DataServer {
       }
       const host = this.#openHost(chain)
       host.restore(byChain.get(chain) ?? [])
-      noteUnread(host, ports.log)
+      noteUnread(host, ports.logger)
     }
   }
 
@@ -384,7 +384,7 @@ export class DataServer {
 
   /** Lets the manager give the place to another server. The chains that this one serves go on. */
   #refuseForRoom({ chain, epoch }: ChainConfig): void {
-    this.#ports.log.error(
+    this.#ports.logger.error(
       { chain, ...this.#ports.disk?.() },
       `no room on the disk: ${chain} is refused. Make room`,
     )
@@ -440,7 +440,7 @@ export class DataServer {
   failStorage(error: Error): void {
     if (this.#storageError !== null || this.#closed) return
     this.#storageError = error
-    this.#ports.log.error({ err: error }, 'the disk failed: leaving every chain')
+    this.#ports.logger.error({ err: error }, 'the disk failed: leaving every chain')
     this.#hosts.stepAll({ type: 'storage-failed', reason: error.message })
     this.#options.onStorageFailed(error)
   }

@@ -28,7 +28,7 @@ interface IncomingOptions {
   readonly doors: DoorTalk
   readonly fanOut: ValueFanOut
   readonly turn: Turn<HostedReplica>
-  readonly log: Logger
+  readonly logger: Logger
   /** Hears of a server that speaks to this one although the coordinators have not announced it. */
   readonly onStranger: (server: ServerId) => void
 }
@@ -104,16 +104,16 @@ export class Incoming {
     const host = hosts.get(chain)
     if (host === undefined || !view.knows(server)) return
     hosts.step(host, { type: 'peer-down', server, unread: { seq, reason: message } })
-    noteUnread(host, this.#options.log)
+    noteUnread(host, this.#options.logger)
   }
 }
 
 /**
  * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
  */
-export function noteUnread({ chain, status: { unread } }: HostedReplica, log: Logger): void {
+export function noteUnread({ chain, status: { unread } }: HostedReplica, logger: Logger): void {
   if (unread === null) return
-  log.error(
+  logger.error(
     { event: 'unreadable', chain, seq: unread.seq },
     `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
   )

@@ -48,7 +48,7 @@ export class Membership {
   readonly #options: MembershipOptions
   readonly #server: MembershipServer
   readonly #ports: ControlPorts
-  readonly #log: ControlPorts['logger']
+  readonly #logger: ControlPorts['logger']
   readonly #ownTree: OwnTree
   #life: Life | null = null
   #closed = false
@@ -57,7 +57,7 @@ export class Membership {
     this.#options = options
     this.#server = options.server
     this.#ports = options.ports
-    this.#log = options.ports.logger
+    this.#logger = options.ports.logger
     this.#ownTree = new OwnTree(options)
   }
 
@@ -106,7 +106,7 @@ export class Membership {
     this.#life = life
     client.onState((state) => {
       if (this.#life !== life) return
-      this.#log.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
+      this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
       if (state === 'connected') this.#onConnected(life)
       if (state === 'expired') this.#onExpired(life, 'the session expired')
     })
@@ -144,12 +144,12 @@ export class Membership {
     this.#server.dropLease()
     this.#endLife(life)
     if (this.#closed || this.#server.storageError !== null) return
-    this.#log.warn(`${why}: looking for the coordinators of this cluster`)
+    this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(
       this.#findTree(() => {
         this.#server.loseSession()
         const incarnation = this.#options.nextIncarnation()
-        this.#log.warn({ incarnation }, 'rejoining as a new incarnation')
+        this.#logger.warn({ incarnation }, 'rejoining as a new incarnation')
         this.#server.beginLife(incarnation)
         return incarnation
       }),
@@ -197,7 +197,7 @@ export class Membership {
         ])
         life.registered = true
         this.#renewed(life, sentAt)
-        this.#log.info({ incarnation: life.incarnation }, 'registered')
+        this.#logger.info({ incarnation: life.incarnation }, 'registered')
       } catch (error) {
         if (isGone(error)) return // the next connection, or the next life, tries again
         if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(life)
@@ -233,14 +233,14 @@ export class Membership {
         return
       }
       if (earlier === null) {
-        this.#log.error(
+        this.#logger.error(
           { znode: this.#path },
           `${this.#path} is no registration: delete it, so that this server can register`,
         )
         return
       }
       if (earlier.dataId !== this.#options.registration.dataId) {
-        this.#log.error(
+        this.#logger.error(
           { id: this.#server.id, other: earlier },
           'another data directory serves under this id: give this server another --id, or stop that one',
         )
@@ -290,7 +290,7 @@ export class Membership {
     const untilMs = life.lease.renewed({ sentAtMs, grantedMs, lastZxid })
     if (untilMs !== null) return this.#server.renewLease(untilMs)
     if (!life.complained)
-      this.#log.error(
+      this.#logger.error(
         'this ensemble is Apache ZooKeeper, and this server was not told its tick: it takes no lease, so its strong reads travel the chain. Start it with --coordinator-tick <tickTime>',
       )
     life.complained = true
@@ -305,7 +305,7 @@ export class Membership {
     if (!(error instanceof CoordinatorError)) throw error
     if (life.refusal === error.code) return
     life.refusal = error.code
-    this.#log.error(
+    this.#logger.error(
       error.code === 'NO_AUTH' ? SHUT_OUT : `the coordinators refuse this server: ${error.message}`,
     )
   }
@@ -405,7 +405,7 @@ export class Membership {
 
   /** Logs a broken znode, which anybody may have written. The earlier content stays in force. */
   #complain(path: string, problem: string): void {
-    this.#log.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
+    this.#logger.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
   }
 
   /** Tells the manager where a replica stands. The newest report replaces the earlier ones. */

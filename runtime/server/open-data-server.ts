@@ -171,7 +171,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
   return {
     clock: new LeaseClock(),
     timers: nodeTimers,
-    log: options.logger,
+    logger: options.logger,
     atTurnEnd: setImmediate,
     onBug: endWithBug,
     openWal: (events) => {

@@ -17,7 +17,7 @@ export interface DataServerPorts {
   /** A clock for leases, in milliseconds that only grow, and the wall clock as of the last `nowMs`. */
   readonly clock: { nowMs(): number; readonly wallMs: number }
   readonly timers: Timers
-  readonly log: Logger
+  readonly logger: Logger
   /** Calls `run` once, when everything that arrives at about this moment has arrived, and never at once. */
   readonly atTurnEnd: (run: () => void) => void
   /** Takes an error that nobody expects and no caller waits for. It must end the process. */

@@ -27,12 +27,12 @@ interface Chain {
 
 export class Reconfigurations {
   readonly #self: ServerId
-  readonly #log: Logger
+  readonly #logger: Logger
   readonly #chains = new Map<ChainId, Chain>()
 
-  constructor(self: ServerId, log: Logger) {
+  constructor(self: ServerId, logger: Logger) {
     this.#self = self
-    this.#log = log
+    this.#logger = logger
   }
 
   countOf(chain: ChainId): number {
@@ -84,7 +84,7 @@ export class Reconfigurations {
         ? null
         : Math.round(committedMs - known.waitingSinceMs)
     const { left, joined } = difference(before, config)
-    this.#log.info(
+    this.#logger.info(
       {
         event: 'reconfiguration',
         chain: config.chain,

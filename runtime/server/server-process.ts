@@ -88,7 +88,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = NodeTls.of(options.tls ?? null, logger)
-  const guard = guardOf({ secret, tls, log: logger })
+  const guard = guardOf({ secret, tls, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   const ports = nodeControlPorts(logger, { ...guard.tree, ...(tls && { tls: tls.dial }) })
   const { cluster, memory } = await findCluster(options, ports, data)

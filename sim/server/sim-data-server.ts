@@ -311,7 +311,7 @@ export class SimDataServer {
         },
       },
       timers: process.timers,
-      log: traceLog(process),
+      logger: traceLog(process),
       atTurnEnd: (run) => process.atTurnEnd(run),
       onBug: life.onBug,
       openWal: (events) => {

@@ -80,12 +80,12 @@ class VolatileStore extends MemoryStore {
 
 /** Everything that a data server takes from the world, in memory. */
 export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPorts {
-  const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
+  const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
     clock: new LeaseClock(),
     timers: nodeTimers,
-    log,
+    logger,
     atTurnEnd: setImmediate,
     onBug,
     openWal: (events) => {

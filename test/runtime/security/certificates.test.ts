@@ -123,6 +123,6 @@ test('who is asked for a member’s certificate and has a user’s hears nothing
 
 test('a process whose certificate is not a member’s does not start', () => {
   const tls = new NodeTls(files(ANN), silent)
-  expect(() => guardOf({ secret: null, tls, log: silent })).toThrow(/must have OU=member/)
+  expect(() => guardOf({ secret: null, tls, logger: silent })).toThrow(/must have OU=member/)
   tls.close()
 })
