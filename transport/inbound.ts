@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { ANYBODY, type Principal } from '../protocol/access.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
-import type { TransportLimits } from '../protocol/transport.ts'
+import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { Certificates } from './certificates.ts'
 import type { Gate, GateVisit } from './gate.ts'
 import type { HeldBytes } from './held-bytes.ts'
@@ -17,7 +17,6 @@ interface InboundEvents {
   refusalOfGuest(inbound: Inbound): string | null
   /** The connection was accepted, and bodies may follow. */
   onEntered(inbound: Inbound): void
-  onBody(inbound: Inbound, body: Uint8Array): void
   onProtocolError(reason: string): void
   onClosed(inbound: Inbound, reason: string): void
 }
@@ -37,11 +36,12 @@ interface InboundOptions {
   /** Recognises clients by their certificates where there is no gate. Null: everybody is let in. */
   readonly certificates: Certificates | null
   readonly events: InboundEvents
+  readonly receiver: Pick<TransportEvents, 'onBody'>
 }
 
 /**
- * A connection that another node or a client has dialled. It may send bodies after its hello and, if the
- * listener asks for it, after a proof of who it is.
+ * Admits a connection that another node or a client has dialled. It may send bodies after its hello and, if
+ * the listener asks for it, after a proof of who it is.
  */
 export class Inbound {
   readonly connection: TcpConnection
@@ -51,7 +51,7 @@ export class Inbound {
   #visit: GateVisit | null = null
 
   constructor(options: InboundOptions) {
-    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, held, events } = options
+    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, held, events, receiver } = options
     this.#options = options
     this.connection = new TcpConnection(socket, {
       limits,
@@ -59,10 +59,10 @@ export class Inbound {
       helloTimeoutMs,
       ...(frameTimeoutMs !== undefined && { frameTimeoutMs }),
       held,
+      receiver,
       events: {
         onHello: (hello) => this.#onHello(hello),
         onProof: (body) => this.#onProof(body),
-        onBody: (body) => events.onBody(this, body),
         onProtocolError: (reason) => events.onProtocolError(reason),
         onClosed: (reason) => events.onClosed(this, reason),
       },
@@ -125,7 +125,7 @@ export class Inbound {
     if (refusal !== null) return this.connection.refuse(refusal)
     this.#visit = null
     welcome()
-    this.connection.accept()
+    this.connection.accept(this.peer, principal)
     events.onEntered(this)
   }
 }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { ANYBODY, type Principal } from '../protocol/access.ts'
 import {
   decodeHello,
   encodeFrame,
@@ -10,7 +11,7 @@ import {
   type Hello,
   writeFrameHeader,
 } from '../protocol/frame.ts'
-import type { TransportLimits } from '../protocol/transport.ts'
+import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
 import { tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
 import type { TurnFlusher } from './turn-flusher.ts'
@@ -61,7 +62,6 @@ export interface ConnectionEvents {
   /** The hello has come. Until `accept` is called, what follows is taken for a proof. */
   onHello(hello: Hello): void
   onProof(body: Uint8Array): void
-  onBody(body: Uint8Array): void
   /** The remote broke the protocol. `onClosed` follows. */
   onProtocolError(reason: string): void
   /**
@@ -78,6 +78,7 @@ export class TcpConnection {
   readonly #socket: Socket
   readonly #limits: TransportLimits
   readonly #events: ConnectionEvents
+  readonly #receiver: Pick<TransportEvents, 'onBody'>
   readonly #flusher: TurnFlusher
   readonly #splitter = new FrameSplitter(HELLO_BYTES_MAX)
   readonly #helloTimer: NodeJS.Timeout
@@ -88,8 +89,9 @@ export class TcpConnection {
   /** Bytes read since the last pause. */
   #readBytes = 0
   #greeted = false
-  /** Whether bodies may come. */
-  #accepted = false
+  /** The name of the remote; null until bodies may come. */
+  #peer: string | null = null
+  #principal = ANYBODY
   #over = false
   /** Why this side closes the socket. It is set until `close` is emitted. */
   #failure = ''
@@ -101,6 +103,7 @@ export class TcpConnection {
    * connecting included), and must be accepted within the same time after it.
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
+   * @param options.receiver - gets the bodies. It is the user of the transport, with nothing in between.
    * @param options.held - counts what this connection holds among others. Default: it is not counted.
    */
   constructor(
@@ -112,11 +115,13 @@ export class TcpConnection {
       held?: HeldBytes
       flusher: TurnFlusher
       events: ConnectionEvents
+      receiver: Pick<TransportEvents, 'onBody'>
     },
   ) {
     this.#socket = socket
     this.#limits = options.limits
     this.#events = options.events
+    this.#receiver = options.receiver
     this.#flusher = options.flusher
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
     this.#held = options.held ?? null
@@ -145,10 +150,11 @@ export class TcpConnection {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
-  /** Takes what follows for bodies. */
-  accept(): void {
+  /** Takes what follows for bodies of this sender. */
+  accept(peer: string, principal: Principal): void {
     if (this.#over) return
-    this.#accepted = true
+    this.#peer = peer
+    this.#principal = principal
     clearTimeout(this.#helloTimer)
     this.#splitter.frameBytesMax = this.#limits.frameBytesMax
   }
@@ -280,7 +286,7 @@ export class TcpConnection {
       this.#splitter.push(chunk)
       for (let body = this.#splitter.next(); body !== null; body = this.#splitter.next()) {
         bodies++
-        if (this.#accepted) this.#events.onBody(body)
+        if (this.#peer !== null) this.#receiver.onBody(this.#peer, body, this.#principal)
         else if (this.#greeted) this.#events.onProof(body)
         else this.#onHello(decodeHello(body))
         if (this.#over) return // the handler may have closed this connection
@@ -306,7 +312,7 @@ export class TcpConnection {
    * forever.
    */
   #timeFrame(ended: boolean): void {
-    if (!this.#accepted) return // hello and proof have their own limit
+    if (this.#peer === null) return // hello and proof have their own limit
     if (!this.#splitter.isInside) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
       this.#frameTimer = null

@@ -1,8 +1,15 @@
+/** The dialling side of tcp: one link for each peer whose address is known. tcp.ts adds the listener. */
 import { ANYBODY, MEMBER } from '../protocol/access.ts'
+import { addressText } from '../protocol/address.ts'
+import type { Hello } from '../protocol/frame.ts'
 import type { Address, Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { backoffMs } from './backoff.ts'
+import { dialSocket } from './dial-socket.ts'
+import { DiallerProof } from './dialler-proof.ts'
 import { type Credentials, Prover } from './node-scram.ts'
-import { isAlias, TcpLink } from './tcp-link.ts'
+import { TcpConnection } from './tcp-connection.ts'
+import { isTlsRefusal, tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
 import { TurnFlusher } from './turn-flusher.ts'
 
@@ -24,7 +31,19 @@ export interface TcpOptions {
   readonly tls?: TlsSource
 }
 
+/** What all links of one node share. */
+interface Dialler extends TcpOptions {
+  /** Whether this node can be dialled, too. */
+  readonly listens: boolean
+  readonly limits: TransportLimits
+  readonly flusher: TurnFlusher
+  /** Null: nothing is proved. */
+  readonly prover: Prover | null
+}
+
 const CONNECT_TIMEOUT_MS = 2000
+/** When a connection that lived this long ends, the backoff starts again from the beginning. */
+const STABLE_MS = 1000
 /** `close` lets queued bodies leave for this long. */
 export const CLOSE_GRACE_MS = 500
 
@@ -34,97 +53,61 @@ export const CLOSE_GRACE_MS = 500
  */
 export class TcpDialTransport implements Transport {
   readonly self: string
-  readonly limits: TransportLimits
-  readonly flusher = new TurnFlusher()
-  readonly #options: TcpOptions
-  readonly #listens: boolean
-  readonly #prover: Prover | null
-  readonly #links = new Map<string, TcpLink>()
-  #closed = false
+  protected readonly dialler: Dialler
+  protected readonly links = new Map<string, TcpLink>()
+  protected closed = false
 
   constructor(options: TcpOptions & { listens: boolean }) {
     checkNodeName('cluster', options.cluster)
     checkNodeName('node', options.self)
     this.self = options.self
-    this.limits = { ...TRANSPORT_LIMITS, ...options.limits }
-    this.#options = options
-    this.#listens = options.listens
-    this.#prover = options.credentials === undefined ? null : new Prover(options.credentials)
-  }
-
-  knows(peer: string): boolean {
-    return this.#links.has(peer)
+    this.dialler = {
+      ...options,
+      limits: { ...TRANSPORT_LIMITS, ...options.limits },
+      flusher: new TurnFlusher(),
+      prover: options.credentials === undefined ? null : new Prover(options.credentials),
+    }
   }
 
   send(to: string, body: Uint8Array): boolean {
-    if (body.length > this.limits.frameBytesMax) return false
-    return this.#links.get(to)?.send(body) ?? false
+    if (body.length > this.dialler.limits.frameBytesMax) return false
+    return this.links.get(to)?.send(body) ?? false
   }
 
   waitingBytes(to: string): number {
-    return this.#links.get(to)?.waitingBytes ?? 0
+    return this.links.get(to)?.waitingBytes ?? 0
   }
 
   flush(): void {
-    this.flusher.flush()
+    this.dialler.flusher.flush()
   }
 
   setAddress(peer: string, address: Address | null): void {
-    if (this.#closed) return
-    const old = this.#links.get(peer)
+    if (this.closed) return
+    const old = this.links.get(peer)
     if (old !== undefined && address !== null && sameAddress(old.address, address)) return
     if (!isAlias(peer)) checkNodeName('node', peer)
     if (old !== undefined) {
       if (old.busy) this.#reportDown(peer, address === null ? 'it was forgotten' : 'its address changed')
       old.drop()
-      this.#links.delete(peer)
+      this.links.delete(peer)
     }
-    if (address !== null) this.#links.set(peer, this.#createLink(peer, address))
-  }
-
-  #createLink(peer: string, address: Address): TcpLink {
-    const { cluster, events, connectTimeoutMs = CONNECT_TIMEOUT_MS, tls = null } = this.#options
-    const prover = this.#prover
-    // Only members of the cluster can check a user's proof, so whoever answers us is one.
-    const principal = prover === null ? ANYBODY : MEMBER
-    return new TcpLink({
-      peer,
-      address,
-      tls,
-      connectTimeoutMs,
-      limits: this.limits,
-      flusher: this.flusher,
-      hello: {
-        from: this.self,
-        to: isAlias(peer) ? '' : peer,
-        cluster,
-        listens: this.#listens,
-        auth: prover === null ? 'none' : 'scram',
-      },
-      prover,
-      events: {
-        onBody: (body) => events.onBody(peer, body, principal),
-        onUp: () => events.onUp?.(peer),
-        onDown: (reason) => events.onDown(peer, reason),
-        onRefused: (reason) => events.onRefused?.(peer, reason),
-        onProtocolError: (remote, reason) => events.onProtocolError?.(remote, reason),
-      },
-    })
+    if (address !== null) this.links.set(peer, new TcpLink(peer, address, this.dialler))
   }
 
   /** Calls the handler later, not from inside the caller's own call. */
   #reportDown(peer: string, reason: string): void {
     queueMicrotask(() => {
-      if (!this.#closed) this.#options.events.onDown(peer, reason)
+      if (!this.closed) this.dialler.events.onDown(peer, reason)
     })
   }
 
   async close(): Promise<void> {
-    this.#closed = true
-    const links = [...this.#links.values()]
-    this.#links.clear()
+    this.closed = true
+    const links = [...this.links.values()]
+    this.links.clear()
     await Promise.all(links.map((link) => link.close(CLOSE_GRACE_MS)))
-    this.flusher.flush() // everything has been written: this only cancels the end of the turn
+    this.dialler.flusher.flush() // everything has been written: this only cancels the end of the turn
   }
 }
 
@@ -146,3 +129,179 @@ const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === 
 export function openTcpDial(options: TcpOptions): Transport {
   return new TcpDialTransport({ ...options, listens: false })
 }
+
+/** Whether this name stands for whoever listens at the address. */
+const isAlias = (peer: string) => peer.startsWith('@')
+
+/**
+ * The dialled connection to one peer. It dials when there is a body to send, and holds bodies until the
+ * peer's hello has come. When the dial fails or the connection breaks, all of them are lost, with one
+ * `onDown`. So no body from before a break ever follows it.
+ */
+class TcpLink {
+  readonly address: Address
+  readonly #peer: string
+  readonly #dialler: Dialler
+  #connection: TcpConnection | null = null
+  #proof: DiallerProof | null = null
+  /** Whether the peer's hello has come and, if one is asked for, its proof. */
+  #up = false
+  #upSinceMs = 0
+  #failures = 0
+  #dialNotBeforeMs = 0
+  #timer: NodeJS.Timeout | null = null
+  #waiting: Uint8Array[] = []
+  #waitingBytes = 0
+  #closed = false
+
+  /** @param peer - an id, or `@...` for whoever answers at the address. */
+  constructor(peer: string, address: Address, dialler: Dialler) {
+    this.#peer = peer
+    this.address = address
+    this.#dialler = dialler
+  }
+
+  /** Whether anything would be lost with the link. */
+  get busy(): boolean {
+    return this.#connection !== null || this.#waiting.length > 0
+  }
+
+  get waitingBytes(): number {
+    return this.#up && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
+  }
+
+  send(body: Uint8Array): boolean {
+    if (this.#up && this.#connection !== null) return this.#connection.send(body)
+    const { queueBytesMax } = this.#dialler.limits
+    if (this.#waitingBytes > 0 && this.#waitingBytes + body.length > queueBytesMax) {
+      this.#fail(`more than ${queueBytesMax} bytes wait for a connection`)
+      return false
+    }
+    this.#waiting.push(body)
+    this.#waitingBytes += body.length
+    this.#dialSoon()
+    return true
+  }
+
+  #dialSoon(): void {
+    if (this.#connection !== null || this.#timer !== null) return
+    const delayMs = this.#dialNotBeforeMs - performance.now()
+    if (delayMs <= 0) {
+      this.#dial()
+      return
+    }
+    this.#timer = setTimeout(() => {
+      this.#timer = null
+      this.#dial()
+    }, delayMs)
+  }
+
+  #dial(): void {
+    const { self, cluster, listens, prover, tls = null, limits, flusher, events } = this.#dialler
+    const peer = this.#peer
+    const to = isAlias(peer) ? '' : peer
+    const own: Hello = { from: self, to, cluster, listens, auth: prover === null ? 'none' : 'scram' }
+    const remote = addressText(this.address)
+    const socket = dialSocket(this.address, tls)
+    socket.once('error', (error) => {
+      if (isTlsRefusal(error)) events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`)
+    })
+    socket.once('data', (chunk: Uint8Array) => {
+      const mistake = tlsSpeakerIn(chunk)
+      if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`)
+    })
+    const connection = new TcpConnection(socket, {
+      limits,
+      flusher,
+      helloTimeoutMs: this.#dialler.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      receiver: events,
+      events: {
+        onHello: (hello) => this.#onHello(connection, own, hello),
+        onProof: (body) => this.#proof?.onFrame(body),
+        onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
+        onClosed: (reason) => this.#fail(`${remote}: ${reason}`),
+      },
+    })
+    this.#connection = connection
+    connection.sendHello(own)
+  }
+
+  #onHello(connection: TcpConnection, own: Hello, hello: Hello): void {
+    const { prover } = this.#dialler
+    if (hello.cluster !== own.cluster)
+      return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
+    if (own.to !== '' && hello.from !== own.to)
+      return connection.refuse(`is "${hello.from}", not "${own.to}"`)
+    if (hello.auth !== own.auth) return this.#refuse(connection, mismatchOf(hello))
+    if (prover === null) return this.#accept(connection)
+    this.#proof = new DiallerProof({
+      prover,
+      connection,
+      hellos: { dialler: own, listener: hello },
+      events: {
+        onProved: () => this.#accept(connection),
+        onRefused: (reason) => this.#refuse(connection, `as user "${prover.user}": ${reason}`),
+      },
+    })
+  }
+
+  #refuse(connection: TcpConnection, reason: string): void {
+    this.#dialler.events.onRefused?.(this.#peer, reason)
+    connection.refuse(reason)
+  }
+
+  #accept(connection: TcpConnection): void {
+    // Only members of the cluster can check a user's proof, so whoever answers us is one.
+    connection.accept(this.#peer, this.#dialler.prover === null ? ANYBODY : MEMBER)
+    this.#proof = null
+    this.#up = true
+    this.#upSinceMs = performance.now()
+    const waiting = this.#waiting
+    this.#waiting = []
+    this.#waitingBytes = 0
+    for (const body of waiting) connection.send(body)
+    this.#dialler.events.onUp?.(this.#peer)
+  }
+
+  #fail(reason: string): void {
+    const stable = this.#up && performance.now() - this.#upSinceMs >= STABLE_MS
+    this.#failures = stable ? 0 : this.#failures + 1
+    // Dial at once after a break, because the break itself is no failure to connect.
+    this.#dialNotBeforeMs =
+      performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
+    this.#reset()
+    queueMicrotask(() => {
+      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason)
+    })
+  }
+
+  #reset(): void {
+    this.#connection?.drop()
+    this.#connection = null
+    this.#proof = null
+    this.#up = false
+    this.#waiting = []
+    this.#waitingBytes = 0
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#timer = null
+  }
+
+  /** Gives up what is queued. No event follows. */
+  drop(): void {
+    this.#closed = true
+    this.#reset()
+  }
+
+  async close(graceMs: number): Promise<void> {
+    this.#closed = true
+    const connection = this.#connection
+    this.#connection = null
+    this.#reset()
+    await connection?.close(graceMs)
+  }
+}
+
+const mismatchOf = ({ auth, from }: Hello): string =>
+  auth === 'scram'
+    ? `"${from}" asks who we are: give a user and his password, or the secret of the cluster`
+    : `"${from}" asks nobody who he is, so it cannot prove who it is: start it with the secret of the cluster, or connect without credentials`

@@ -64,10 +64,8 @@ const TOO_MANY = 'its address has too many connections'
  * direction, and TCP's own order is enough for FIFO. A node that cannot be dialled, as its hello says, is
  * answered over its own connection.
  */
-class TcpTransport implements ListeningTransport {
-  readonly self: string
+class TcpTransport extends TcpDialTransport implements ListeningTransport {
   readonly #options: TcpListenOptions
-  readonly #dial: TcpDialTransport
   readonly #server: Server
   readonly #gate: Gate | null
   readonly #forgetChanges: () => void
@@ -79,14 +77,12 @@ class TcpTransport implements ListeningTransport {
   /** Whether everybody must show who he is. */
   readonly #asks: boolean
   readonly #held: HeldBytes
-  #closed = false
 
   constructor(options: TcpListenOptions) {
-    this.self = options.self
+    super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
     this.#options = options
     const { connectionsMax = CONNECTIONS_MAX, secure = null, gate, certificates } = options
     this.#asks = gate !== undefined || (certificates ?? null) !== null
-    this.#dial = new TcpDialTransport({ ...(secure && { tls: secure.dial }), ...options, listens: true })
     this.#server = createSocketServer({
       tls: secure,
       // If everybody must show who he is, unproved connections have their own bound, and users are counted
@@ -117,26 +113,17 @@ class TcpTransport implements ListeningTransport {
     return { host: address.address, port: address.port }
   }
 
-  send(to: string, body: Uint8Array): boolean {
-    if (this.#dial.knows(to)) return this.#dial.send(to, body)
-    if (body.length > this.#dial.limits.frameBytesMax) return false
+  override send(to: string, body: Uint8Array): boolean {
+    if (this.links.has(to)) return super.send(to, body)
+    if (body.length > this.dialler.limits.frameBytesMax) return false
     const inbound = this.#inbound.get(to)
     // A peer that listens hears us only on connections that we dial: two ways to one peer could overtake each
     // other.
     return inbound !== undefined && !inbound.listens && inbound.connection.send(body)
   }
 
-  waitingBytes(to: string): number {
-    if (this.#dial.knows(to)) return this.#dial.waitingBytes(to)
-    return this.#inbound.get(to)?.connection.waitingBytes ?? 0
-  }
-
-  flush(): void {
-    this.#dial.flush()
-  }
-
-  setAddress(peer: string, address: Address | null): void {
-    this.#dial.setAddress(peer, address)
+  override waitingBytes(to: string): number {
+    return (this.links.get(to) ?? this.#inbound.get(to)?.connection)?.waitingBytes ?? 0
   }
 
   #admits(socket: Socket): boolean {
@@ -153,18 +140,18 @@ class TcpTransport implements ListeningTransport {
       socket,
       self: this.self,
       cluster,
-      limits: this.#dial.limits,
-      flusher: this.#dial.flusher,
+      limits: this.dialler.limits,
+      flusher: this.dialler.flusher,
       helloTimeoutMs,
       ...(frameTimeoutMs !== undefined && { frameTimeoutMs }),
       held: this.#held,
       gate: this.#gate,
       certificates,
+      receiver: events,
       events: {
         refusalOf: (hello) => this.#refusalOf(hello),
         refusalOfGuest: (guest) => this.#refusalOfGuest(guest),
         onEntered: (guest) => this.#onEntered(guest),
-        onBody: ({ peer, principal }, body) => events.onBody(peer, body, principal),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (guest, reason) => this.#onClosed(guest, reason),
       },
@@ -187,7 +174,7 @@ class TcpTransport implements ListeningTransport {
   /** Keeps users from taking the name of a server, or of another client that is connected. */
   #refusalOfGuest({ peer, listens, principal, socket }: Inbound): string | null {
     if (principal.member) return null
-    if (listens || this.#dial.knows(peer))
+    if (listens || this.links.has(peer))
       return `user "${principal.name}" comes in the name of a server: only the servers of the cluster may`
     const older = this.#inbound.get(peer)
     if (older !== undefined && older.principal.name !== principal.name)
@@ -224,20 +211,20 @@ class TcpTransport implements ListeningTransport {
   #onClosed(inbound: Inbound, reason: string): void {
     this.#strangers.delete(inbound)
     const { peer } = inbound
-    if (this.#closed || this.#inbound.get(peer) !== inbound) return
+    if (this.closed || this.#inbound.get(peer) !== inbound) return
     this.#inbound.delete(peer)
     this.#options.events.onDown(peer, reason)
   }
 
-  async close(): Promise<void> {
-    this.#closed = true
+  override async close(): Promise<void> {
+    this.closed = true
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     this.#forgetChanges()
     for (const { connection } of this.#strangers) connection.drop()
     const inbound = [...this.#inbound.values()]
     this.#inbound.clear()
     await Promise.all(inbound.map(({ connection }) => connection.close(CLOSE_GRACE_MS)))
-    await this.#dial.close()
+    await super.close()
     await stopped
   }
 }

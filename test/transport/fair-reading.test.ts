@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ANYBODY } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
@@ -33,12 +34,10 @@ test('a connection with much to read lets timers and others have their turn', as
       limits: TRANSPORT_LIMITS,
       helloTimeoutMs: 10_000,
       flusher: new TurnFlusher(),
+      receiver: { onBody: () => bodies++ },
       events: {
-        onHello: () => connection.accept(),
+        onHello: () => connection.accept('n1', ANYBODY),
         onProof: () => {},
-        onBody: () => {
-          bodies++
-        },
         onProtocolError: (reason) => expect.unreachable(reason),
         onClosed: () => {},
       },
@@ -69,12 +68,14 @@ test('many slow connections together let timers have their turn, and none is sta
     const socket = new FullSocket([hello, ...[1, 2, 3].map((n) => Uint8Array.of(n))].map(encodeFrame))
     const connection = new TcpConnection(socket as unknown as Socket, {
       ...{ limits: TRANSPORT_LIMITS, helloTimeoutMs: 60_000, flusher: new TurnFlusher() },
-      events: {
-        onHello: () => connection.accept(),
-        onBody: ([n]) => {
+      receiver: {
+        onBody: (_, [n]) => {
           bodies.push(n)
           nowMs += 30
         },
+      },
+      events: {
+        onHello: () => connection.accept('n1', ANYBODY),
         ...{ onProof: () => {}, onProtocolError: expect.unreachable, onClosed: () => {} },
       },
     })
