@@ -1,11 +1,11 @@
 /**
- * Takes in the messages of other servers and clients: checks who may send them, and finds the replica or
- * door.
+ * Takes in the messages of other servers and clients: decodes them, checks who may send them, and finds the
+ * replica or door.
  */
 import { ANYBODY, type Principal, refusalOf } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { Batch, RequestBatch } from '../../protocol/codec/batch.ts'
-import type { UnreadableError } from '../../protocol/codec/fields.ts'
+import { type Batch, decodeRequests, type RequestBatch } from '../../protocol/codec/batch.ts'
+import { CodecError, UnreadableError } from '../../protocol/codec/fields.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../logger.ts'
@@ -41,7 +41,23 @@ export class Incoming {
   }
 
   /**
-   * Handles one message body of a server or a client.
+   * Decodes and handles a body that the transport has received.
+   *
+   * @throws {FrameError} the body is malformed: the transport closes the connection that brought it, and
+   * reports it once.
+   */
+  readonly onBody = (from: string, body: Uint8Array, principal: Principal): void => {
+    try {
+      this.onBatch(from, batchOf(body), principal)
+    } catch (error) {
+      if (!(error instanceof UnreadableError)) throw error
+      if (principal.member) this.#onUnreadable(asServerId(from), error)
+      throw new FrameError(error.message)
+    }
+  }
+
+  /**
+   * Handles the messages of one body.
    *
    * @param principal - who has proved to be the sender. A member of the cluster may say everything.
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
@@ -99,12 +115,21 @@ export class Incoming {
   }
 
   /** A neighbour has sent what this server cannot read. The transport closes its connection next. */
-  onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
+  #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
     const { hosts, view } = this.#options
     const host = hosts.get(chain)
     if (host === undefined || !view.knows(server)) return
     hosts.step(host, { type: 'peer-down', server, unread: { seq, reason: message } })
     noteUnread(host, this.#options.logger)
+  }
+}
+
+function batchOf(body: Uint8Array): RequestBatch {
+  try {
+    return decodeRequests(body)
+  } catch (error) {
+    const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
+    throw isOther ? error : new FrameError(error.message)
   }
 }
 

@@ -4,19 +4,8 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { endWithBug } from '../../client/node-bug.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
-import type { Principal } from '../../protocol/access.ts'
-import { decodeRequests, type RequestBatch } from '../../protocol/codec/batch.ts'
-import { encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
-import { encodeServerBodies } from '../../protocol/codec/client-codec.ts'
-import { CodecError, UnreadableError } from '../../protocol/codec/fields.ts'
-import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
-import {
-  type Address,
-  TRANSPORT_LIMITS,
-  type Transport,
-  type TransportGroups,
-} from '../../protocol/transport.ts'
+import type { Address } from '../../protocol/transport.ts'
 import type { Certificates } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import { LeaseClock } from '../clock.ts'
@@ -33,7 +22,8 @@ import type { ClusterMemory } from './cluster-memory.ts'
 import { DataServer } from './data-server.ts'
 import type { DataServerOptions } from './data-server-options.ts'
 import { EncodedWal } from './encoded-wal.ts'
-import type { Carrier, DataServerPorts, StoredRecord, Traffic, WalEvents } from './ports.ts'
+import { carrierOver, type Sent } from './outgoing.ts'
+import type { DataServerPorts, StoredRecord, WalEvents } from './ports.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
@@ -76,7 +66,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     secure,
     ...(certificates !== undefined && { certificates }),
     events: {
-      onBody: (from, body, principal) => hear(server, from, body, principal),
+      onBody: server.incoming.onBody,
       onDown: (peer, reason) => {
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
         server.onDown(peer)
@@ -87,82 +77,6 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   server.listen(carrierOver(opened.transport, sent, notSent, options.clusterId), opened.address)
   return server
 }
-
-/**
- * Decodes one message body and gives it to the server.
- *
- * @throws {FrameError} the body is malformed: the transport closes the connection that brought it, and
- * reports it once.
- */
-export function hear(server: DataServer, from: string, body: Uint8Array, principal: Principal): void {
-  try {
-    server.incoming.onBatch(from, batchOf(body), principal)
-  } catch (error) {
-    if (!(error instanceof UnreadableError)) throw error
-    if (principal.member) server.incoming.onUnreadable(asServerId(from), error)
-    throw new FrameError(error.message)
-  }
-}
-
-function batchOf(body: Uint8Array): RequestBatch {
-  try {
-    return decodeRequests(body)
-  } catch (error) {
-    const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
-    throw isOther ? error : new FrameError(error.message)
-  }
-}
-
-type Sent = Omit<Traffic, 'syncs'>
-
-/**
- * Encodes the messages of a server, and sends them over a transport.
- *
- * @param notSent - hears why the transport did not take a message for another server.
- * @param clusterId - the cluster that other servers must belong to. Default: the messages do not say.
- */
-export const carrierOver = (
-  transport: Transport,
-  sent: { -readonly [Count in keyof Sent]: number },
-  notSent: (to: string, reason: string) => void = () => {},
-  clusterId = '',
-): Carrier => ({
-  toServer: (to, items) => {
-    sent.messages += items.length
-    for (const body of encodeChainBodies(items, clusterId)) {
-      sent.bodies++
-      sent.bytes += body.length
-      if (!transport.send(to, body)) notSent(to, refusalOf(body))
-    }
-  },
-  toClient: (to, messages) => encodeServerBodies(messages).every((body) => transport.send(to, body)),
-  ...(transport.groups !== undefined && toGroups(transport.groups, clusterId, sent)),
-  waitingBytes: (to) => transport.waitingBytes(to),
-  flush: () => transport.flush(),
-  setAddress: (server, address) => transport.setAddress(server, address),
-  close: () => transport.close(),
-})
-
-const refusalOf = ({ length }: Uint8Array): string =>
-  length > TRANSPORT_LIMITS.frameBytesMax
-    ? `a body has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
-    : `its queue has no room for ${length} bytes, or its address is not known`
-
-const toGroups = (
-  groups: TransportGroups,
-  clusterId: string,
-  sent: { -readonly [Count in keyof Sent]: number },
-): Pick<Carrier, 'toAll' | 'hearAll'> => ({
-  toAll: (chain, message) => {
-    const [body] = encodeChainBodies([{ chain, message }], clusterId)
-    if (body === undefined || !groups.send(chain, body)) return false
-    sent.messages++
-    sent.bodies++
-    sent.bytes += body.length
-    return true
-  },
-  hearAll: (chain) => groups.join(chain),
-})
 
 function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts {
   const version = packageVersion()

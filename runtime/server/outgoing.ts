@@ -1,13 +1,15 @@
 /**
- * Gathers the messages of a turn by receiver. Each receiver gets one body, or several where one would get too
- * long.
+ * Gathers the messages of a turn by receiver, encodes them and sends them. Each receiver gets one body, or
+ * several where one would get too long.
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerMessage } from '../../protocol/client-messages.ts'
-import type { ChainItem } from '../../protocol/codec/chain-codec.ts'
+import { type ChainItem, encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
+import { encodeServerBodies } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
-import type { Carrier } from './ports.ts'
+import { TRANSPORT_LIMITS, type Transport, type TransportGroups } from '../../protocol/transport.ts'
+import type { Carrier, Traffic } from './ports.ts'
 
 /**
  * A body is closed at about this size. With one more value of the largest size, it is still far below what
@@ -20,6 +22,9 @@ const BODY_BYTES = 4 * 1024 * 1024
  * connection stays below the bound at which it is closed and the client would ask for everything again.
  */
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
+
+/** The counts that a carrier keeps. */
+export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
 
 interface Pile<Name, Item> {
   readonly to: Name
@@ -138,3 +143,52 @@ class Piles<Name, Item> {
     this.#piles.delete(to)
   }
 }
+
+/**
+ * Makes the carrier of a real server, which encodes its messages and sends them over a transport.
+ *
+ * @param notSent - hears why the transport did not take a message for another server.
+ * @param clusterId - the cluster that other servers must belong to. Default: the messages do not say.
+ */
+export const carrierOver = (
+  transport: Transport,
+  sent: Sent,
+  notSent: (to: string, reason: string) => void = () => {},
+  clusterId = '',
+): Carrier => ({
+  toServer: (to, items) => {
+    sent.messages += items.length
+    for (const body of encodeChainBodies(items, clusterId)) {
+      sent.bodies++
+      sent.bytes += body.length
+      if (!transport.send(to, body)) notSent(to, refusalOf(body))
+    }
+  },
+  toClient: (to, messages) => encodeServerBodies(messages).every((body) => transport.send(to, body)),
+  ...(transport.groups !== undefined && toGroups(transport.groups, clusterId, sent)),
+  waitingBytes: (to) => transport.waitingBytes(to),
+  flush: () => transport.flush(),
+  setAddress: (server, address) => transport.setAddress(server, address),
+  close: () => transport.close(),
+})
+
+const refusalOf = ({ length }: Uint8Array): string =>
+  length > TRANSPORT_LIMITS.frameBytesMax
+    ? `a body has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
+    : `its queue has no room for ${length} bytes, or its address is not known`
+
+const toGroups = (
+  groups: TransportGroups,
+  clusterId: string,
+  sent: Sent,
+): Pick<Carrier, 'toAll' | 'hearAll'> => ({
+  toAll: (chain, message) => {
+    const [body] = encodeChainBodies([{ chain, message }], clusterId)
+    if (body === undefined || !groups.send(chain, body)) return false
+    sent.messages++
+    sent.bodies++
+    sent.bytes += body.length
+    return true
+  },
+  hearAll: (chain) => groups.join(chain),
+})

@@ -6,7 +6,7 @@ import { evenSlotRanges, slotOf } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
 import { runProgram } from '../../runtime/doors/redis/program.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'
-import { carrierOver, hear } from '../../runtime/server/open-data-server.ts'
+import { carrierOver } from '../../runtime/server/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
@@ -51,7 +51,7 @@ export async function startMemoryServers(options: {
       portsWithoutDisk(onBug),
     )
     const transport = network.open(id, {
-      onBody: (from, body, principal) => hear(server, from, body, principal),
+      onBody: server.incoming.onBody,
       onDown: (peer, reason) => {
         broken.push(`${id} lost ${peer}: ${reason}`)
         server.onDown(peer)

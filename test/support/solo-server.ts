@@ -21,7 +21,7 @@ import { LocalStore } from '../../runtime/doors/redis/local-store.ts'
 import { runProgram } from '../../runtime/doors/redis/program.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'
-import { carrierOver, hear } from '../../runtime/server/open-data-server.ts'
+import { carrierOver } from '../../runtime/server/outgoing.ts'
 import type { DataServerPorts } from '../../runtime/server/ports.ts'
 import type { DurableStore } from '../../runtime/storage/durable-store.ts'
 import { openTcp } from '../../transport/tcp.ts'
@@ -179,7 +179,7 @@ async function listenOverTcp(
   const transport = await openTcp({
     ...{ self: server.id, cluster, host: '127.0.0.1', port: 0, ...proof },
     events: {
-      onBody: (from, body, principal) => hear(server, from, body, principal),
+      onBody: server.incoming.onBody,
       onDown: (peer) => server.onDown(peer),
       onProtocolError,
     },

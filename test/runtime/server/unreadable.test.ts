@@ -8,7 +8,6 @@ import type { Entry } from '../../../protocol/entry.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
 import { storedRecords } from '../../../runtime/server/chain-records.ts'
-import { hear } from '../../../runtime/server/open-data-server.ts'
 import { unreadyReason } from '../../../runtime/server/readiness.ts'
 import { rawTime } from '../../support/raw-body.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -44,12 +43,12 @@ test('a server that cannot read its predecessor says of which chain and which en
     ...{ upstreamDurable: NO_SEQ, commit: NO_SEQ, sentAt: asMillis(1) },
   }
   const body = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
-  for (let i = 0; i < 2; i++) expect(() => hear(server, n0, body, ANYBODY)).toThrow(FrameError)
+  for (let i = 0; i < 2; i++) expect(() => server.incoming.onBody(n0, body, ANYBODY)).toThrow(FrameError)
   const status = server.status()
   expect(status.replicas[0]?.unread?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // Whoever is no server of this cluster cannot make it say so.
-  expect(() => hear(server, 'stranger', body, ANYBODY)).toThrow(FrameError)
+  expect(() => server.incoming.onBody('stranger', body, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unread?.text).toMatch(/of n0/)
 })
 
