@@ -31,16 +31,10 @@ import { LocalCalls } from './local-calls.ts'
 import { Outgoing } from './outgoing.ts'
 import type { Carrier, DataServerPorts, ServerWal } from './ports.ts'
 import { Reconfigurations } from './reconfigurations.ts'
-import {
-  chainHosts,
-  type HostedReplica,
-  type HostServer,
-  type MakeHost,
-  ReplicaHost,
-} from './replica-host.ts'
+import { chainHosts, type HostedReplica, type HostServer, type MakeHost } from './replica-host.ts'
 import { SlowHolders } from './slow-holders.ts'
 import { Ticker } from './ticker.ts'
-import { Turn, type TurnPhase } from './turn.ts'
+import { Turn } from './turn.ts'
 import { ValueFanOut } from './value-fan-out.ts'
 
 const DONE = Promise.resolve()
@@ -68,7 +62,7 @@ export class DataServer {
   readonly #hosts: HostedReplicas
   readonly #wal: ServerWal
   readonly #log: ChainLog
-  readonly #turn: Turn<HostedReplica>
+  readonly #turn: Turn
   readonly #parts: HostServer
   readonly #shares: LinkShares
   readonly #outgoing = new Outgoing()
@@ -121,14 +115,14 @@ export class DataServer {
     if (ports.memory?.delegated === true) this.#delegatedUntilMs = ports.clock.nowMs() + delegationMs
     this.doorTimes.set('native', this.#door.times)
     const { wal, records } = ports.openWal({
-      onDurable: () => this.#onDurable(),
+      onDurable: () => this.#hosts.confirmDurable(this.#log),
       mayBlock: () => !this.#hosts.haveReaders,
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
     this.durability = new LogDurability(wal, options.fsync)
     this.#log = new ChainLog(wal)
-    this.#turn = new Turn(ports.atTurnEnd, this.#phases())
+    this.#turn = this.#openTurn()
     this.#fanOut = this.#openFanOut()
     this.doors = new DoorTalk({ self: this.id, view: this.view, outgoing: this.#outgoing, turn: this.#turn })
     this.incoming = new Incoming({
@@ -209,32 +203,21 @@ export class DataServer {
     return host
   }
 
-  /**
-   * Lists the steps at the end of each turn, in their order. The successor hears of a turn's entries before
-   * our disk does, so that its fdatasync runs while ours does (ARCHITECTURE §3.1). An answer to a write
-   * never rests on the records of its own turn: the core gives it out once the entry is durable at every
-   * member.
-   */
-  #phases(): readonly TurnPhase<HostedReplica>[] {
-    const writeLog = () => this.#log.write()
-    return [
-      // Without fdatasync a record counts as durable once it is written, and the messages of this turn may
-      // say so.
-      () => this.durability.policy === 'never' && writeLog(),
-      (touched) => this.#remember(touched),
-      (touched) => this.#replicate(touched),
-      () => this.#sendAll(),
-      writeLog,
-      // Stores apply what has committed only now: the ack that says so to the predecessor has left already.
-      (touched) => {
-        for (const { store } of touched) store.endTurn()
+  #openTurn(): Turn {
+    return new Turn({
+      ...{ ports: this.#ports, hosts: this.#hosts, log: this.#log, durability: this.durability },
+      ...{ shares: this.#shares, outgoing: this.#outgoing, door: this.#door, doorTimes: this.doorTimes },
+      reconfigurations: this.#reconfigurations,
+      remember: (config) => {
+        this.view.learnConfig(config) // a peer may have brought it while the coordinators are away
+        this.#obey(config)
       },
-      (touched) => {
+      tidyUp: (touched) => {
         for (const { chain, config } of touched) if (config?.removed) this.#remove(chain)
+        this.#deliverOwn()
+        if (this.#ticker?.isResting && touched.some(({ isIdle }) => !isIdle)) this.#ticker.wake()
       },
-      () => this.#deliverOwn(),
-      (touched) => this.#ticker?.isResting && touched.some(({ isIdle }) => !isIdle) && this.#ticker.wake(),
-    ]
+    })
   }
 
   #tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
@@ -247,30 +230,6 @@ export class DataServer {
   #deliverOwn(): void {
     for (const { chain, message } of this.#ownMessages.splice(0))
       this.#hosts.stepChain(chain, { type: 'message', from: this.id, message })
-  }
-
-  /** Lets each replica put what its turn has caused into one message for each neighbour. */
-  #replicate(touched: readonly HostedReplica[]): void {
-    for (const host of touched) {
-      host.flush()
-      if (host instanceof ReplicaHost && host.config !== null) this.#reconfigurations.look(host.replica)
-    }
-    for (let next = this.#shares.next(); next !== null; next = this.#shares.next())
-      this.#hosts.get(next)?.flush()
-  }
-
-  #sendAll(): void {
-    this.#outgoing.flush()
-    this.#door.endTurn()
-    for (const times of this.doorTimes.values()) if (times.hasAnswers) times.endTurn(this.clock.nowMs())
-  }
-
-  #remember(touched: readonly HostedReplica[]): void {
-    for (const { config } of touched) {
-      if (config === null) continue
-      this.view.learnConfig(config) // a peer may have brought it while the coordinators are away
-      this.#obey(config)
-    }
   }
 
   #obey(config: ChainConfig): void {
@@ -337,16 +296,11 @@ export class DataServer {
     this.#hosts.stepAll({ type: 'peer-down', server })
   }
 
-  #onDurable(): void {
-    for (const [chain, { position, rewrites }] of this.#log.takeDurable(this.#hosts.keepsUp))
-      this.#hosts.stepChain(chain, { type: 'durable', position, rewrites })
-  }
-
   #onTick(): 'idle' | 'busy' {
     this.#log.writeHints()
     for (const { store } of this.#hosts.values()) store.settle()
     this.#fanOut.tick()
-    this.#onDurable() // confirms what it had held back for a store that did not keep up
+    this.#hosts.confirmDurable(this.#log) // also what was held back for a store that did not keep up
     this.#hosts.stepAll({ type: 'tick' })
     this.#reconfigurations.tick(this.clock.nowMs())
     return this.#options.rests !== false && this.#hosts.areIdle ? 'idle' : 'busy'

@@ -2,7 +2,6 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asChainId, asServerId, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { Outgoing } from './outgoing.ts'
-import type { HostedReplica } from './replica-host.ts'
 import type { Turn } from './turn.ts'
 
 /**
@@ -20,11 +19,11 @@ export class DoorTalk {
   readonly #self: ServerId
   readonly #view: ClusterView
   readonly #outgoing: Outgoing
-  readonly #turn: Turn<HostedReplica>
+  readonly #turn: Turn
   /** Hears what the doors of other servers tell. */
   onTold: (body: Uint8Array) => void = () => {}
 
-  constructor(options: { self: ServerId; view: ClusterView; outgoing: Outgoing; turn: Turn<HostedReplica> }) {
+  constructor(options: { self: ServerId; view: ClusterView; outgoing: Outgoing; turn: Turn }) {
     this.#self = options.self
     this.#view = options.view
     this.#outgoing = options.outgoing

@@ -3,6 +3,7 @@ import { foreignKeys } from '../../chain/slot-target.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
+import type { ChainLog } from './chain-log.ts'
 import type { DataServerPorts } from './ports.ts'
 import { type HostedReplica, ReplicaHost } from './replica-host.ts'
 
@@ -80,11 +81,17 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     this.stepAll({ type: 'incarnation', incarnation })
   }
 
+  /** Tells each replica how far the log has made its entries durable. */
+  confirmDurable(log: ChainLog): void {
+    for (const [chain, { position, rewrites }] of log.takeDurable(this.#keepsUp))
+      this.stepChain(chain, { type: 'durable', position, rewrites })
+  }
+
   /**
    * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
    * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
    */
-  readonly keepsUp = (chain: ChainId): boolean =>
+  readonly #keepsUp = (chain: ChainId): boolean =>
     (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
 
   /** Returns the core of a chain's replica; null: there is none here, or another protocol keeps the copy. */

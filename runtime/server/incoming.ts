@@ -27,7 +27,7 @@ interface IncomingOptions {
   readonly clients: ClientDoor
   readonly doors: DoorTalk
   readonly fanOut: ValueFanOut
-  readonly turn: Turn<HostedReplica>
+  readonly turn: Turn
   readonly logger: Logger
   /** Hears of a server that speaks to this one although the coordinators have not announced it. */
   readonly onStranger: (server: ServerId) => void

@@ -31,7 +31,6 @@ import type { Logger } from '../logger.ts'
 import type { DeferredStore } from '../storage/deferred-store.ts'
 import type { ChainLog } from './chain-log.ts'
 import type { LinkShares } from './link-shares.ts'
-import type { Turn } from './turn.ts'
 
 /** Answers requests that came in by one of the server's doors. */
 export interface Answers {
@@ -44,7 +43,7 @@ export interface Answers {
 
 /** The parts of a data server that its replicas use directly. */
 export interface HostServer {
-  readonly turn: Pick<Turn<HostedReplica>, 'touch'>
+  readonly turn: { touch(host: HostedReplica): void }
   readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
   /** Takes messages for other servers until the turn ends. */
   readonly peers: { toServer(to: ServerId, chain: ChainId, message: ChainMessage): void }

@@ -1,22 +1,48 @@
 /**
- * The end of a turn of the event loop. Everything that arrives in one turn is fed to the cores first; then
- * these phases run once, in the order of the list that the data server gives. Its durability rests on that
- * order.
+ * The end of a turn of the event loop (ARCHITECTURE §8). Everything that arrives in one turn is fed to the
+ * cores first. Then `end` runs the phases once, in an order on which the durability of writes rests.
  */
-export class Turn<Host> {
-  readonly #atTurnEnd: (run: () => void) => void
-  readonly #phases: readonly TurnPhase<Host>[]
-  #touched: Host[] = []
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainLog } from './chain-log.ts'
+import type { ClientDoor } from './client-door.ts'
+import type { DoorTimes } from './door-times.ts'
+import type { LogDurability } from './durability.ts'
+import type { HostedReplicas } from './hosted-replicas.ts'
+import type { LinkShares } from './link-shares.ts'
+import type { Outgoing } from './outgoing.ts'
+import type { DataServerPorts } from './ports.ts'
+import type { Reconfigurations } from './reconfigurations.ts'
+import { type HostedReplica, ReplicaHost } from './replica-host.ts'
+
+interface TurnParts {
+  readonly ports: Pick<DataServerPorts, 'atTurnEnd' | 'clock'>
+  readonly hosts: HostedReplicas
+  readonly log: ChainLog
+  readonly durability: LogDurability
+  readonly shares: LinkShares
+  readonly outgoing: Outgoing
+  readonly door: ClientDoor
+  readonly doorTimes: ReadonlyMap<string, DoorTimes>
+  readonly reconfigurations: Reconfigurations
+  /** Puts a configuration on the disk, before a replica sends anything under it. */
+  remember(config: ChainConfig): void
+  /** Does the work that no request waits for. */
+  tidyUp(touched: readonly HostedReplica[]): void
+}
+
+export class Turn {
+  readonly #parts: TurnParts
+  /** The replicas that had events in this turn. */
+  #touched: HostedReplica[] = []
   #isScheduled = false
   #isOver = false
 
-  constructor(atTurnEnd: (run: () => void) => void, phases: readonly TurnPhase<Host>[]) {
-    this.#atTurnEnd = atTurnEnd
-    this.#phases = phases
+  constructor(parts: TurnParts) {
+    this.#parts = parts
   }
 
   /** Notes that a replica has handled events in this turn. The caller names each replica once. */
-  touch(host: Host): void {
+  touch(host: HostedReplica): void {
     this.#touched.push(host)
     this.schedule()
   }
@@ -25,15 +51,30 @@ export class Turn<Host> {
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#atTurnEnd(this.end)
+    this.#parts.ports.atTurnEnd(this.end)
   }
 
+  /**
+   * The successor hears of a turn's entries before our disk does, so that its fdatasync runs while ours does
+   * (ARCHITECTURE §3.1). An answer to a write never rests on the records of its own turn: the core gives it
+   * out once the entry is durable at every member.
+   */
   readonly end = (): void => {
     if (this.#isOver) return
     this.#isScheduled = false
     const touched = this.#touched
     this.#touched = []
-    for (const run of this.#phases) run(touched)
+    const { durability, log, remember, tidyUp } = this.#parts
+    // Without fdatasync a record counts as durable once it is written, and the messages of this turn may
+    // say so.
+    if (durability.policy === 'never') log.write()
+    for (const { config } of touched) if (config !== null) remember(config)
+    this.#replicate(touched)
+    this.#send()
+    log.write()
+    // Stores apply what has committed only now: the ack that says so to the predecessor has left already.
+    for (const { store } of touched) store.endTurn()
+    tidyUp(touched)
   }
 
   /** Ends this turn at once. No other one follows. */
@@ -41,7 +82,21 @@ export class Turn<Host> {
     this.end()
     this.#isOver = true
   }
-}
 
-/** One step at the end of a turn. It is given the replicas that had events in the turn. */
-export type TurnPhase<Host> = (touched: readonly Host[]) => void
+  /** Lets each replica put what its turn has caused into one message for each neighbour. */
+  #replicate(touched: readonly HostedReplica[]): void {
+    const { hosts, shares, reconfigurations } = this.#parts
+    for (const host of touched) {
+      host.flush()
+      if (host instanceof ReplicaHost && host.config !== null) reconfigurations.look(host.replica)
+    }
+    for (let next = shares.next(); next !== null; next = shares.next()) hosts.get(next)?.flush()
+  }
+
+  #send(): void {
+    const { outgoing, door, doorTimes, ports } = this.#parts
+    outgoing.flush()
+    door.endTurn()
+    for (const times of doorTimes.values()) if (times.hasAnswers) times.endTurn(ports.clock.nowMs())
+  }
+}
