@@ -3,7 +3,7 @@ import type { LogRecord } from '../../chain/events.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import type { ChainId, Epoch, Position } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import type { ServerWal, StoredRecord } from './ports.ts'
+import type { RecordWriter, ServerWal, StoredRecord } from './ports.ts'
 
 /** One record in so many is remembered, so that the log can be cut there once a store holds what it says. */
 const MARK_EVERY = 1024
@@ -60,13 +60,15 @@ const RUN_BYTES_MAX = 256 * 1024
  */
 export class ChainLog {
   readonly #wal: ServerWal
+  readonly #writer: RecordWriter
   /** The records of this turn. */
   #runs: Run[] = []
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedMap<ChainId, Position>()
 
-  constructor(wal: ServerWal) {
+  constructor(wal: ServerWal, writer: RecordWriter) {
     this.#wal = wal
+    this.#writer = writer
   }
 
   /** Takes a record. It is encoded at the end of the turn, after the successor has been sent it. */
@@ -88,14 +90,15 @@ export class ChainLog {
   write(): void {
     if (this.#runs.length > 0) {
       for (const { chain, records } of this.#runs) {
-        const walPosition = this.#wal.append(chain, ...records)
+        const walPosition = this.#writer.append(chain, records)
         const track = this.#track(chain)
         for (const record of records) note(track, record, walPosition)
       }
       this.#runs = []
       for (const track of this.#tracks.values()) track.open = null
     }
-    for (const [chain, position] of this.#commits) this.#wal.appendHint(chain, { type: 'commit', position })
+    for (const [chain, position] of this.#commits)
+      this.#writer.appendHint(chain, { type: 'commit', position })
     this.#commits.clear()
     this.#wal.write()
   }

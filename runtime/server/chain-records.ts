@@ -1,12 +1,13 @@
 /** Encodes the records of chains for the one log: a type, the name of the chain, and the content. */
 import type { LogRecord } from '../../chain/events.ts'
 import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
-import { emptyEntry } from '../../protocol/entry.ts'
+import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../storage/wal/errors.ts'
 import type { WalRecord } from '../storage/wal/replay.ts'
-import type { StoredRecord } from './ports.ts'
+import type { Wal } from '../storage/wal/wal.ts'
+import type { RecordWriter, StoredRecord } from './ports.ts'
 
 /** A record of type `entry` holds one or more entries that a chain has appended in one turn. */
 export const RECORD_TYPE = {
@@ -17,6 +18,35 @@ export const RECORD_TYPE = {
   member: 5,
   other: 6,
 } as const satisfies Record<LogRecord['type'], number>
+
+/**
+ * Appends records to a log on the disk. Entries that are appended together share one record, because each
+ * record costs a header, a checksum and a dozen calls.
+ */
+export function recordWriter(wal: Wal): RecordWriter {
+  const headers = new Map<ChainId, Uint8Array>()
+  const headerOf = (chain: ChainId): Uint8Array => {
+    let header = headers.get(chain)
+    if (header === undefined) {
+      header = recordHeader(chain)
+      headers.set(chain, header)
+    }
+    return header
+  }
+  return {
+    append(chain, records) {
+      const entries: Entry[] = []
+      for (const record of records) {
+        if (record.type !== 'entry')
+          return wal.append(RECORD_TYPE[record.type], recordBody(record), headerOf(chain))
+        entries.push(record.entry)
+      }
+      return wal.append(RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
+    },
+    appendHint: (chain, record) =>
+      wal.appendHint(RECORD_TYPE[record.type], recordBody(record), headerOf(chain)),
+  }
+}
 
 /** Returns what stands before each record of a chain: the length of its name, and the name. */
 export function recordHeader(chain: ChainId): Uint8Array {

@@ -114,14 +114,14 @@ export class DataServer {
     // The clients of the life before may still answer reads by themselves.
     if (ports.memory?.delegated === true) this.#delegatedUntilMs = ports.clock.nowMs() + delegationMs
     this.doorTimes.set('native', this.#door.times)
-    const { wal, records } = ports.openWal({
+    const { wal, writer, records } = ports.openWal({
       onDurable: () => this.#hosts.confirmDurable(this.#log),
       mayBlock: () => !this.#hosts.haveReaders,
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
     this.durability = new LogDurability(wal, options.fsync)
-    this.#log = new ChainLog(wal)
+    this.#log = new ChainLog(wal, writer)
     this.#turn = this.#openTurn()
     this.#fanOut = this.#openFanOut()
     this.doors = new DoorTalk({ self: this.id, view: this.view, outgoing: this.#outgoing, turn: this.#turn })

@@ -17,11 +17,10 @@ import type { DataDirectory } from '../storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../storage/disk-space.ts'
 import { isStoreWriting, openLmdbStore } from '../storage/lmdb-store.ts'
 import { openWal, type Wal } from '../storage/wal/wal.ts'
-import { storedRecords } from './chain-records.ts'
+import { recordWriter, storedRecords } from './chain-records.ts'
 import type { ClusterMemory } from './cluster-memory.ts'
 import { DataServer } from './data-server.ts'
 import type { DataServerOptions } from './data-server-options.ts'
-import { EncodedWal } from './encoded-wal.ts'
 import { carrierOver, type Sent } from './outgoing.ts'
 import type { DataServerPorts, StoredRecord, WalEvents } from './ports.ts'
 
@@ -80,7 +79,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
 
 function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts {
   const version = packageVersion()
-  let log: Wal | null = null
+  let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
   return {
     clock: new LeaseClock(),
@@ -89,9 +88,9 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
     atTurnEnd: setImmediate,
     onBug: endWithBug,
     openWal: (events) => {
-      const { wal, encoded, records } = openServerWal(options, events)
-      log = wal
-      return { wal: encoded, records }
+      const opened = openServerWal(options, events)
+      wal = opened.wal
+      return opened
     },
     storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
     openStore: (chain, events) => openLmdbStore({ path: join(chainsPath, chain), ...events }),
@@ -102,7 +101,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
       version,
       residentBytes: process.memoryUsage.rss(),
       uptimeMs: Math.round(performance.now()),
-      traffic: { ...sent, syncs: log?.syncs ?? 0 },
+      traffic: { ...sent, syncs: wal?.syncs ?? 0 },
     }),
   }
 }
@@ -122,5 +121,5 @@ function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOpt
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
   }
-  return { wal, encoded: new EncodedWal(wal), records: records() }
+  return { wal, writer: recordWriter(wal), records: records() }
 }

@@ -25,7 +25,11 @@ export interface DataServerPorts {
   /**
    * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
    */
-  openWal(events: WalEvents): { readonly wal: ServerWal; readonly records: Iterable<StoredRecord> }
+  openWal(events: WalEvents): {
+    readonly wal: ServerWal
+    readonly writer: RecordWriter
+    readonly records: Iterable<StoredRecord>
+  }
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
   openStore(chain: ChainId, events: StoreEvents): DurableStore
@@ -92,18 +96,22 @@ export interface ServerWal {
   readonly policy?: FsyncPolicy
   /** Changes the policy while the server runs. */
   usePolicy?(policy: FsyncPolicy): void
+  write(): void
+  writeHints(): void
+  dropBefore(walPosition: number): void
+  close(): PromiseLike<void>
+}
+
+/** Appends the records of chains to the server's log. */
+export interface RecordWriter {
   /**
    * Appends entries that follow one another in a chain, or one record of another type.
    *
    * @returns the position of the last one.
    */
-  append(chain: ChainId, ...records: readonly LogRecord[]): number
+  append(chain: ChainId, records: readonly LogRecord[]): number
   /** Appends a record that is worth no write and no fdatasync of its own. */
   appendHint(chain: ChainId, record: LogRecord): void
-  write(): void
-  writeHints(): void
-  dropBefore(walPosition: number): void
-  close(): PromiseLike<void>
 }
 
 /** Sends the messages of a turn. It may keep what it is given. */

@@ -323,7 +323,7 @@ export class SimDataServer {
           events,
           onAppend: (chain, record) => this.#hooks.onAppended?.(this, chain, record),
         })
-        return { wal, records: wal.records }
+        return { wal, writer: wal, records: wal.records }
       },
       storedChains: () => this.stores.keys(),
       openStore: (chain, events) => {

@@ -2,7 +2,7 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import { RECORD_TYPE, recordBody, recordHeader, storedRecords } from '../../runtime/server/chain-records.ts'
-import type { ServerWal, StoredRecord, WalEvents } from '../../runtime/server/ports.ts'
+import type { RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../runtime/server/ports.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
 import { HeldEntries } from './chain-log.ts'
@@ -14,7 +14,7 @@ const INTERVAL_MS = 100
  * One life of a data server's log on a simulated disk. Positions are those of the `SimLog`, which outlives
  * it.
  */
-export class SimWal implements ServerWal {
+export class SimWal implements ServerWal, RecordWriter {
   readonly #disk: SimDisk
   readonly #log: SimLog<StoredRecord>
   readonly #policy: FsyncPolicy
@@ -65,7 +65,7 @@ export class SimWal implements ServerWal {
     return this.#log.lastPosition
   }
 
-  append(chain: ChainId, ...records: readonly LogRecord[]): number {
+  append(chain: ChainId, records: readonly LogRecord[]): number {
     for (const record of records) {
       this.#onAppend(chain, record)
       this.#wanted = this.#store(chain, record)

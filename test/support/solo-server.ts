@@ -108,7 +108,7 @@ export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPor
         dropBefore: () => {},
         close: () => Promise.resolve(),
       }
-      return { wal, records: [] }
+      return { wal, writer: wal, records: [] }
     },
     storedChains: () => [],
     deleteStore: () => {},

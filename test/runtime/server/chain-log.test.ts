@@ -34,7 +34,7 @@ const entry = (seq: number) =>
 
 function written(...records: readonly [ChainId, Parameters<ChainLog['append']>[1]][]) {
   const wal = new CountingWal()
-  const log = new ChainLog(wal)
+  const log = new ChainLog(wal, wal)
   for (const [chain, record] of records) log.append(chain, record)
   log.write()
   return { wal, log }
@@ -57,7 +57,7 @@ test('that a replica is a member stays in the log until its store says so, whate
 test('a restart remembers which records a store may lack', () => {
   const wal = new CountingWal()
   wal.lastPosition = 7
-  const log = new ChainLog(wal)
+  const log = new ChainLog(wal, wal)
   log.collect([
     { chain: A, record: entry(1), walPosition: 5 },
     { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },

@@ -39,12 +39,12 @@ async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
         learnDelegated: () => {},
       },
       openWal: (events) => {
-        const { wal, records } = ports.openWal(events)
+        const { wal, ...rest } = ports.openWal(events)
         const write = () => {
           did.push('write the log')
           wal.write()
         }
-        return { wal: { ...wal, write }, records }
+        return { wal: { ...wal, write }, ...rest }
       },
     },
   )

@@ -10,11 +10,10 @@ import type { LogRecord } from '../../../chain/events.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { ChainLog } from '../../../runtime/server/chain-log.ts'
-import { storedRecords } from '../../../runtime/server/chain-records.ts'
-import { EncodedWal } from '../../../runtime/server/encoded-wal.ts'
+import { recordWriter, storedRecords } from '../../../runtime/server/chain-records.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'catenary-encoded-wal-'))
+const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 const [c0, c1] = [asChainId('c0'), asChainId('c1')]
 
@@ -31,7 +30,7 @@ function entry(seq: number, bytes = 10): LogRecord {
 function open() {
   const { wal, replay } = openWal({ directory, owner: 'n1' })
   const records = [...replay()]
-  return { wal: new EncodedWal(wal), records }
+  return { wal, records }
 }
 
 describe('records', () => {
@@ -50,7 +49,7 @@ describe('records', () => {
       [c0, entry(5, 200_000)],
     ]
     const positions = [1, 1, 1, 2, 3, 4, 4, 5]
-    const log = new ChainLog(wal)
+    const log = new ChainLog(wal, recordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
     log.append(c0, commit)
     log.write()
@@ -71,7 +70,7 @@ describe('records', () => {
 
   test('the end of a turn ends a record', async () => {
     const { wal } = open()
-    const log = new ChainLog(wal)
+    const log = new ChainLog(wal, recordWriter(wal))
     for (const seq of [1, 2]) {
       log.append(c0, entry(seq))
       log.write()
