@@ -149,13 +149,14 @@ export class Client {
    * if (!outcome.applied) console.log(`held by ${outcome.current?.text()}`)
    */
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<WriteOutcome> {
-    return this.#conditional(options, () => ({
+    const command = (): WriteCommand => ({
       type: 'put',
       key: toKey(key),
       value: toValue(value),
       expiry: toExpiry(options),
       condition: toCondition(options),
-    }))
+    })
+    return this.#calls.write(options, command, outcomeOf)
   }
 
   /**
@@ -165,11 +166,12 @@ export class Client {
    * await client.delete('user:42')
    */
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<WriteOutcome> {
-    return this.#conditional(options, () => ({
+    const command = (): WriteCommand => ({
       type: 'delete',
       key: toKey(key),
       condition: toCondition(options),
-    }))
+    })
+    return this.#calls.write(options, command, outcomeOf)
   }
 
   /**
@@ -187,7 +189,7 @@ export class Client {
     next: Bytes | null,
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<WriteOutcome> {
-    return this.#conditional(options, () => {
+    const command = (): WriteCommand => {
       const condition =
         expected === null
           ? ({ type: 'absent' } as const)
@@ -197,7 +199,8 @@ export class Client {
       if (next === null) return { type: 'delete', key: toKey(key), condition }
       const expiry = toExpiry(options)
       return { type: 'put', key: toKey(key), value: toValue(next), expiry, condition }
-    })
+    }
+    return this.#calls.write(options, command, outcomeOf)
   }
 
   /**
@@ -474,9 +477,5 @@ export class Client {
    */
   close(): Promise<void> {
     return this.#engine.close()
-  }
-
-  #conditional(options: CallOptions, command: () => WriteCommand): Promise<WriteOutcome> {
-    return this.#calls.write(options, command, outcomeOf)
   }
 }
