@@ -94,7 +94,8 @@ export type ReplicaEvent =
   | { readonly type: 'flush' }
 
 type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
-export type ClientRequest = Asked<'read'> | Asked<'write'>
+export type ClientRead = Asked<'read'>
+export type ClientRequest = ClientRead | Asked<'write'>
 
 /** A record of the write-ahead log. The order counts. */
 export type LogRecord =

@@ -1,8 +1,8 @@
 /** Requests that wait for the next configuration: until then, nobody can tell who serves them. */
 import type { Failure } from '../protocol/commands.ts'
 import type { RequestId } from '../protocol/ids.ts'
-import type { ClientRequest, Outbox } from './events.ts'
-import type { Replica } from './state.ts'
+import type { ClientRead, ClientRequest, Outbox } from './events.ts'
+import type { ParkedRequest, Replica } from './state.ts'
 
 export function park(replica: Replica, request: RequestId, answer: Failure): void {
   replica.parked.push({ request, since: replica.nowMs, answer })
@@ -13,11 +13,27 @@ export function parkEarly(replica: Replica, again: ClientRequest, answer: Failur
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }
 
+/** Keeps a read of slots that were given up, until the new chain says that it has not written them. */
+export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Failure): void {
+  const query = replica.slots.queries + 1
+  replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
+}
+
 /** Removes the requests that came early, in their order. The caller handles them anew. */
-export function takeEarly(replica: Replica): ClientRequest[] {
-  const parked = replica.parked.splice(0)
-  for (const one of parked) if (one.again === undefined) replica.parked.push(one)
-  return parked.flatMap(({ again }) => again ?? [])
+export const takeEarly = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
+
+/** Removes the reads that had come when this query was sent. */
+export const takeConfirmed = (replica: Replica, answered: number): ClientRead[] =>
+  take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
+
+function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | undefined): Taken[] {
+  const taken: Taken[] = []
+  for (const one of replica.parked.splice(0)) {
+    const picked = pick(one)
+    if (picked === undefined) replica.parked.push(one)
+    else taken.push(picked)
+  }
+  return taken
 }
 
 export function releaseParked(replica: Replica, out: Outbox): void {

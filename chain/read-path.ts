@@ -39,7 +39,8 @@ export function answerHere(replica: Replica, read: Answerable, out: Outbox, hold
   answerClean(replica, read, out, holder)
 }
 
-type Answerable = Pick<WaitingRead, 'request' | 'command' | 'options'>
+/** `isConfirmed`: the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+type Answerable = Pick<WaitingRead, 'request' | 'command' | 'options'> & { readonly isConfirmed?: boolean }
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   if (!replica.log.hasDirtyKeys) return false

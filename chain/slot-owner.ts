@@ -1,15 +1,15 @@
 /**
  * Ownership of slots (ARCHITECTURE §3.4). The configuration decides who has a slot. There is one exception:
  * between the entry by which a chain gives slots up and the configuration that says who has them then, nobody
- * writes them. Writes wait for that configuration here, and so do reads once the new chain holds the slots.
+ * writes them. Writes wait for that configuration here. Reads go on (`slot-reads.ts`).
  */
 import { hasMoves, lastMoveOf } from '../protocol/chain-config.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import { asSeq, type Key, type Seq } from '../protocol/ids.ts'
 import { rangesHave, rangesWithout, slotOf } from '../protocol/slots.ts'
-import type { ClientRequest, Outbox } from './events.ts'
-import { park, parkEarly } from './parked.ts'
+import type { ClientRead, ClientRequest, Outbox } from './events.ts'
+import { park, parkEarly, parkUnconfirmed } from './parked.ts'
 import { failure } from './refusals.ts'
 import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.ts'
 import type { Replica } from './state.ts'
@@ -46,14 +46,13 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
 /**
  * Returns the version at which this replica answers a read of slots that it gives up; null: the read waits.
  *
- * Nobody writes these slots until every member has reported, and a member reports only after the new chain
- * has said that it holds them. So reads may go on until then. They count as reads just before the entry that
- * gives the slots up, so a client that follows the changes from there still meets that entry. A scan has no
- * such version. Once that entry has committed, a read that also names other slots has none either.
+ * It counts as a read just before the entry that gives the slots up, so a client that follows the changes
+ * from there still meets that entry. A scan has no such version. Once that entry has committed, a read that
+ * also names other slots has none either.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   const given = newestGiven(replica)
-  if (given === null || command.type === 'scan' || replica.slots.heldMove >= given.move) return null
+  if (given === null || command.type === 'scan') return null
   if (replica.log.isDirty(GIVEN_KEY)) return committedVersion(replica)
   if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
   return asSeq(versionGiven(replica) - 1)
@@ -93,18 +92,20 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): 
 
 /**
  * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
- * waits for the next configuration.
+ * waits for the next configuration or for an answer of the chain that takes them over.
  */
 export function versionToRead(
   replica: Replica,
-  read: Extract<ClientRequest, { command: ReadCommand }>,
+  read: ClientRead & { readonly isConfirmed?: boolean },
   out: Outbox,
 ): Seq | null {
   if (refusedAsForeign(replica, read, out)) return null
   if (!touchesGiven(replica, read.command)) return committedVersion(replica)
   const version = versionOfGiven(replica, read.command)
   if (version === null) park(replica, read.request, notHere(replica))
-  return version
+  else if (read.isConfirmed) return version
+  else parkUnconfirmed(replica, read, notHere(replica))
+  return null
 }
 
 /**

@@ -10,7 +10,7 @@ import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { Outbox } from './events.ts'
 import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
-import { isHead, type Replica } from './state.ts'
+import type { Replica } from './state.ts'
 
 /** Brings this replica's part of a move to the disk, once it is whole. */
 export function keepSlots(replica: Replica, out: Outbox): void {
@@ -40,33 +40,9 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   return { move, epoch: copy.wholeIn, version: copy.version }
 }
 
-/**
- * Tells the members of the old chain that the new one holds the slots, and repeats it until the move ends.
- * The head does it, because it is the last to report. So the old chain answers reads for as long as it can.
- */
-export function tellHeld(replica: Replica, out: Outbox): void {
-  const { config, slots, nowMs, limits } = replica
-  const move = config?.moving
-  if (config === null || move?.to !== replica.chain || !isHead(replica) || slots.kept?.isOnDisk !== true) {
-    slots.toldHeldAt = null
-    return
-  }
-  if (slots.toldHeldAt !== null && nowMs - slots.toldHeldAt < limits.retryMs) return
-  slots.toldHeldAt = nowMs
-  out.tellChain?.(move.from, 'members', { type: 'slots-held', epoch: config.epoch, move: move.number })
-}
-
-/** Ends the reads of slots that were given up. A late message of an earlier move changes nothing. */
-export function onSlotsHeld({ slots }: Replica, move: number): void {
-  slots.heldMove = Math.max(slots.heldMove, move)
-}
-
-/**
- * The move that this replica tells the manager about. A member of the old chain says nothing while it still
- * answers reads of the slots, because its report lets the new chain write them.
- */
-export function tookOf({ slots: { kept, heldMove }, config, chain }: Replica): ReplicaReport['took'] {
-  if (kept === null || (config?.moving?.from === chain && heldMove < kept.move)) return undefined
+/** The move that this replica tells the manager about. */
+export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
+  if (kept === null) return undefined
   const { isOnDisk, ...took } = kept
   return isOnDisk ? took : undefined
 }

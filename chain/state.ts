@@ -27,7 +27,7 @@ import {
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import type { CleanStore } from './clean-store.ts'
 import { Delegations } from './delegation-table.ts'
-import type { ClientRequest, Unread } from './events.ts'
+import type { ClientRead, ClientRequest, Unread } from './events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
 import { noProcedures, type Procedures } from './procedures.ts'
@@ -150,13 +150,16 @@ export interface WaitingRead {
 }
 
 /** A request that waits for the next configuration (see `parked.ts`). */
-interface ParkedRequest {
+export interface ParkedRequest {
   readonly request: RequestId
   readonly since: Millis
   /** Sends the client to whoever the next configuration names. Nothing has happened here. */
   readonly answer: Failure
   /** Set if the next configuration is expected to let this replica serve the request. */
   readonly again?: ClientRequest
+  /** Set if this replica may still answer this read, once `query` has been answered (`slot-reads.ts`). */
+  readonly read?: ClientRead
+  readonly query?: number
 }
 
 /** A question for changes after a position, whose asker has seen everything up to there. */
@@ -196,10 +199,8 @@ interface SlotWork {
   } | null
   /** The move of which this replica holds its whole part, and whether its disk has that. */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /** When this head last told the old chain that its own chain holds the slots. Null: it has not. */
-  toldHeldAt: Millis | null
-  /** The newest move whose new chain has said that it holds the slots. They are not read here any more. */
-  heldMove: number
+  /** The number of the last query for reads of slots that were given up. */
+  queries: number
 }
 
 interface ReplicaCounters {
@@ -356,8 +357,7 @@ export function createReplica(options: ReplicaOptions): Replica {
       question: null,
       sweep: null,
       kept: null,
-      toldHeldAt: null,
-      heldMove: 0,
+      queries: 0,
     },
     unread: null,
     counters: {

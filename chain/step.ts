@@ -32,7 +32,8 @@ import {
   takeBackQuestion,
 } from './read-path.ts'
 import { onRead } from './read-request.ts'
-import { keepSlots, onSlotsHeld, tellHeld, tookOf } from './slot-report.ts'
+import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten } from './slot-reads.ts'
+import { keepSlots, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
 import { askForSlots, onSlotsPage } from './slot-target.ts'
 import { onStoreFlushed } from './snapshot-incoming.ts'
@@ -95,7 +96,8 @@ function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out:
   // These come from another chain, whose epochs say nothing here. They name the move.
   if (message.type === 'slots-request') return onSlotsRequest(replica, from, message, out)
   if (message.type === 'slots-page') return onSlotsPage(replica, message, out)
-  if (message.type === 'slots-held') return onSlotsHeld(replica, message.move)
+  if (message.type === 'slots-query') return onSlotsQuery(replica, from, message, out)
+  if (message.type === 'slots-unwritten') return onSlotsUnwritten(replica, message, out)
   if (!passesFence(replica.config, from, message, out)) return
   if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return
   handle(replica, from, message, out)
@@ -230,7 +232,7 @@ function flush(replica: Replica, out: Outbox): void {
     answerHeldRequest(replica, out)
     askForSlots(replica, out)
     keepSlots(replica, out)
-    tellHeld(replica, out)
+    askIfUnwritten(replica, out)
   }
   sendReport(replica, out)
 }

@@ -33,7 +33,7 @@ export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void
     replica.behindReads.push(read)
     return
   }
-  // Slots that are given up change no more, so a strong read of them costs no more than a weak one.
+  // Only a strong read of slots that are given up names a version at which it is true.
   if (touchesGiven(replica, command) && options.atLeast <= committedVersion(replica))
     return strongRead(replica, read, out)
   if (refusedForSlots(replica, read, out)) return

@@ -159,10 +159,12 @@ export type ChainMessage =
       readonly version: Seq
     }
   /**
-   * Head of a chain that takes over slots to every member of the old chain: "all of us hold these slots, so
-   * stop answering reads of them". The epoch is that of the sender's chain. A late copy does no harm.
+   * A replica that has given slots up, to every member of the chain that takes them over: "has this move not
+   * ended yet?" The epoch is that of the asker's chain.
    */
-  | { readonly type: 'slots-held'; readonly epoch: Epoch; readonly move: number }
+  | { readonly type: 'slots-query'; readonly epoch: Epoch; readonly move: number; readonly query: number }
+  /** The answer "it has not, so we have not written the slots". It repeats the query's epoch and number. */
+  | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
   /**
    * A message of another protocol, in its own bytes. No replica of a chain sends it or takes notice of it.
    */

@@ -56,7 +56,9 @@ const KIND = {
   other: 12,
   'slots-request': 13,
   'slots-page': 14,
-  'slots-held': 15,
+  // Builds between releases have used 15 for another message.
+  'slots-query': 16,
+  'slots-unwritten': 17,
 } as const satisfies Record<ChainMessage['type'], number>
 
 /**
@@ -111,6 +113,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeAck(to, message)
       break
     case 'version-query':
+    case 'slots-unwritten':
       to.count(message.query)
       break
     case 'version-reply':
@@ -163,8 +166,9 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.count(message.version)
       to.list(message.items, writeMovedItem)
       break
-    case 'slots-held':
+    case 'slots-query':
       to.count(message.move)
+      to.count(message.query)
       break
     default:
       unreachable(message)
@@ -257,8 +261,10 @@ function readChainMessage(reader: FieldReader): ChainMessage {
       const items = reader.list(readMovedItem)
       return { type: 'slots-page', epoch, askedIn, question, ...upTo, isLast, version, items }
     }
-    case KIND['slots-held']:
-      return { type: 'slots-held', epoch, move: reader.count() }
+    case KIND['slots-query']:
+      return { type: 'slots-query', epoch, move: reader.count(), query: reader.count() }
+    case KIND['slots-unwritten']:
+      return { type: 'slots-unwritten', epoch, query: reader.count() }
     default:
       return unknownKind('chain message', kind)
   }

@@ -139,7 +139,8 @@ function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, o
       return // nobody here asks a tail
     case 'slots-request':
     case 'slots-page':
-    case 'slots-held':
+    case 'slots-query':
+    case 'slots-unwritten':
       return // slots only move between chains
     default:
       return unreachable(message)

@@ -71,21 +71,21 @@ export const SLOT_RULES = {
     },
   },
   'reads-after-giving-up': {
-    rule: 'a member answers no reads in slots that it has given up once the new chain holds them',
+    rule: 'a member asks the new chain before it answers a read in slots that it has given up',
     source: {
       file: 'chain/slot-owner.ts',
-      find: ' || replica.slots.heldMove >= given.move',
-      replace: '',
+      find: 'if (read.isConfirmed)',
+      replace: 'if (true)',
       noticed: { exploring: `${ALONE} --writes 0` },
     },
   },
-  'reports-while-reading': {
-    rule: 'a member of the old chain reports a move only when it answers no more reads in its slots',
+  'unwritten-after-taking': {
+    rule: 'the new chain says that it has not written slots only while they are not its own',
     source: {
-      file: 'chain/slot-report.ts',
-      find: 'heldMove < kept.move',
-      replace: 'heldMove < 0',
-      noticed: { exploring: `${ALONE} --writes 0` },
+      file: 'chain/slot-reads.ts',
+      find: 'const move = replica.config?.moving',
+      replace: "const move = { number: asked.move, from: 'c0', to: replica.chain }",
+      noticed: { exploring: `${ALONE} --reads 1 --retries 0` },
     },
   },
   'give-up-is-clean': {

@@ -171,8 +171,10 @@ function eventOf(
     // No move is under way.
     case 'slots-request':
       return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })
-    case 'slots-held':
-      return message(above, { type, epoch, move: 1 })
+    case 'slots-query':
+      return message(above, { type, epoch, move: 1, query: 1 })
+    case 'slots-unwritten':
+      return message(above, { type, epoch, query: 1 })
     case 'slots-page':
       return message(above, {
         type,
@@ -242,7 +244,8 @@ const OUTSIDE: Record<EventType, Expected> = {
   other: '-',
   'slots-request': '-',
   'slots-page': '-',
-  'slots-held': '-',
+  'slots-query': '-',
+  'slots-unwritten': '-',
 }
 
 const TABLE: Record<Role, Record<EventType, Expected>> = {
@@ -276,7 +279,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   waiting: {
     clock: '-',
@@ -307,7 +311,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   head: {
     clock: '-',
@@ -338,7 +343,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   middle: {
     clock: '-',
@@ -369,7 +375,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   tail: {
     clock: '-',
@@ -400,7 +407,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   only: {
     clock: '-',
@@ -431,7 +439,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     other: '-',
     'slots-request': '-',
     'slots-page': '-',
-    'slots-held': '-',
+    'slots-query': '-',
+    'slots-unwritten': '-',
   },
   retired: OUTSIDE,
 }

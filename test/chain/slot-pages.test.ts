@@ -1,7 +1,7 @@
 /** The questions and pages by which one head copies slots from another one (ARCHITECTURE §3.4). */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import { MemoryStore } from '../../chain/memory-store.ts'
 import { GIVEN_KEY } from '../../chain/slot-records.ts'
 import { createReplica } from '../../chain/state.ts'
@@ -119,18 +119,18 @@ test('a late page of a move that was taken back does not count for the next move
 /** The slot of `key` has been given up and copied. That of `other` stays. */
 function copied() {
   const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
-  source.turn({ type: 'lease', untilMs: asMillis(1000) })
-  source.increment(1)
-  for (let page = 0; page < 5; page++) {
-    source.hear(target)
+  const talk = () => {
     target.hear(source)
+    source.hear(target)
   }
-  return { source, target }
+  for (const { turn } of [source, target]) turn({ type: 'lease', untilMs: asMillis(1000) })
+  source.increment(1)
+  for (let page = 0; page < 6; page++) talk()
+  return { source, target, talk }
 }
 
 test('without sync, both chains report a move only when their stores are on the disk', () => {
   const { source, target } = copied()
-  source.turn({ type: 'message', from: self, message: { type: 'slots-held', epoch: asEpoch(1), move: 1 } })
   for (const { replica, turn } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
     turn({ type: 'store-flushed' })
@@ -138,45 +138,67 @@ test('without sync, both chains report a move only when their stores are on the 
   }
 })
 
-test('the old chain reads slots that it has given up until the new one holds them, and only then reports', () => {
+const TAKEN = { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } }
+
+test.each(['strong', 'eventual'] as const)(
+  'a %s read of slots that were given up asks the new chain',
+  (type) => {
+    const { source, talk } = copied()
+    expect(source.read([key], type)).toBeUndefined()
+    talk()
+    expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
+  },
+)
+
+test.each<[string, (target: ReturnType<typeof headOf>) => void]>([
+  ['owns the slots', ({ configure }) => configure(2, TAKEN)],
+  ['works on a later move', ({ configure }) => configure(3, { moving: { ...MOVE, number: 2 } })],
+  ['has no lease', ({ turn }) => turn({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })],
+  [
+    'is leaving',
+    ({ configure }) =>
+      configure(2, { moving: MOVE, members: [{ server: self, incarnation, serving: true, leaving: true }] }),
+  ],
+])('a member of the new chain does not say that the slots are unwritten if it %s', (_, change) => {
+  const { source, target, talk } = copied()
+  change(target)
+  source.read([key])
+  talk()
+  expect(source.replies).toEqual([])
+})
+
+test('an answer of the new chain counts neither for a read that came after its query, nor in another epoch', () => {
   const { source, target } = copied()
-  source.turn({ type: 'store-flushed' })
-  expect(source.read([key])).toMatchObject({ values: [{ version: 1 }] })
-  expect(source.read([key], 'eventual')).toMatchObject({ values: [{ version: 1 }] })
-  expect(source.replica.lastReport?.took).toBeUndefined()
-  target.turn({ type: 'store-flushed' })
+  source.read([key])
+  target.hear(source)
+  source.read([key])
   source.hear(target)
-  expect([source.read([key]), source.read([key], 'eventual')]).toEqual([undefined, undefined])
-  expect(source.replica.lastReport?.took).toMatchObject({ move: 1 })
+  source.turn({
+    type: 'message',
+    from: self,
+    message: { type: 'slots-unwritten', epoch: asEpoch(0), query: 2 },
+  })
+  expect(source.replies).toHaveLength(1)
 })
 
 test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
-  const { source } = copied()
+  const { source, talk } = copied()
   source.increment(2, other)
   const given = source.replica.store.get(GIVEN_KEY)?.version ?? 0
   expect(source.read([other])).toMatchObject({ at: given + 2, delegation: expect.anything() })
-  expect(source.read([key])).toMatchObject({ at: given - 1 })
-  expect(source.read([key])).not.toHaveProperty('delegation')
-  expect(source.read([key, other])).toBeUndefined()
-})
-
-test('the word that slots are held is repeated, and that of an earlier move does not take it back', () => {
-  const { source, target } = copied()
-  target.turn({ type: 'store-flushed' })
-  target.told.length = 0
-  target.turn({ type: 'clock', nowMs: asMillis(CHAIN_LIMITS.retryMs), wallMs: asMillis(0) })
-  source.hear(target)
-  source.turn({ type: 'message', from: self, message: { type: 'slots-held', epoch: asEpoch(1), move: 0 } })
-  expect(source.read([key])).toBeUndefined()
+  source.read([key, other])
+  source.read([key])
+  talk()
+  expect(source.replies).toMatchObject([{ at: given - 1 }])
+  expect(source.replies[0]).not.toHaveProperty('delegation')
 })
 
 test('a client that knows the new map before the new chain does is served once it does, too', () => {
   const { target } = copied()
-  target.turn({ type: 'lease', untilMs: asMillis(1000) })
   target.increment(1)
   target.read([key])
   expect(target.replies).toEqual([])
-  target.configure(2, { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } })
+  target.configure(2, TAKEN)
   expect(target.replies).toMatchObject([{ values: [{ version: 1 }] }, { type: 'written', number: 2 }])
 })
 

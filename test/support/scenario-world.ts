@@ -437,6 +437,7 @@ function describeMessage(message: ChainMessage): string {
     case 'snapshot-ack':
       return `${head} page=${message.page}`
     case 'version-query':
+    case 'slots-unwritten':
       return `${head} query=${message.query}`
     case 'version-reply':
     case 'barrier-reply':
@@ -444,7 +445,7 @@ function describeMessage(message: ChainMessage): string {
     case 'barrier':
       return `${head} query=${message.query} origin=${message.origin}`
     case 'slots-request':
-    case 'slots-held':
+    case 'slots-query':
       return `${head} move=${message.move}`
     case 'slots-page':
       return `${head} [${message.items.map(({ key }) => key).join(' ')}]${message.isLast ? ' last' : ''}`

@@ -160,7 +160,6 @@ function rulesAt(nowMs: number): CanonicalRules {
         const isForSlots = typeof question === 'object' && question !== null && 'isOpen' in question
         return isForSlots ? [question, age(retryMs)(question.askedAt)] : question
       },
-      toldHeldAt: (at) => (at === null ? null : age(retryMs)(at)),
       heardAt: ageAtTick(stallMs), // this also covers silence, whose limit is shorter
       progressAt: ageAtTick(retryMs * 8),
       sentAt: age(heartbeatMs),

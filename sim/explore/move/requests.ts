@@ -194,10 +194,11 @@ export class Requests implements Witness {
     const { reads } = this.#left
     const read = this.#read
     return this.#readEvents.map((event, counter) => {
-      const isPossible = () =>
-        reads.value > 0 &&
-        read.server.value === NOBODY &&
-        this.#chains.peek(server, event).effects.sends.length > 0
+      const asksAnother = () => {
+        const { sends, others } = this.#chains.peek(server, event).effects
+        return sends.length > 0 || others.some(({ type }) => type === 'to-chain')
+      }
+      const isPossible = () => reads.value > 0 && read.server.value === NOBODY && asksAnother()
       return action('choice', `a client reads "${KEYS[counter]}" at ${server.id}`, isPossible, () => {
         reads.value--
         read.server.value = index

@@ -343,7 +343,8 @@ const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
   fc.record({ type: kind('config'), epoch, config }),
   fc.record({ type: kind('config-request'), epoch }),
   fc.record({ type: kind('other'), epoch, body: bytes }),
-  fc.record({ type: kind('slots-held'), epoch, move: count }),
+  fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
+  fc.record({ type: kind('slots-unwritten'), epoch, query: count }),
   fc.record({ type: kind('slots-request'), epoch, chain, question: count, move: count, ...movedUpTo }),
   fc.record({
     ...{ type: kind('slots-page'), epoch, askedIn: epoch, question: count, ...movedUpTo },
