@@ -17,7 +17,7 @@ import {
   sweepChart,
 } from './charts.ts'
 import { type LineChart, lineChart } from './line-chart.ts'
-import { FILE_STYLE } from './style.ts'
+import { drawingStyle } from './palette.ts'
 import { FIRST_MINUTE_HEAD, FIRST_MINUTE_LEAD, firstMinuteRows, WARM_UP_HEAD, warmUpRows } from './warmth.ts'
 
 interface ComparisonFile {
@@ -43,7 +43,7 @@ export function comparisonFiles(results: Results): ComparisonFile[] {
 
 /** A page that shows it as an image gives it no styles: it brings its own. */
 function standalone(svg: string): string {
-  return svg.replace('>', `><style>${FILE_STYLE}svg{background:var(--card)}</style>`)
+  return svg.replace('>', `><style>${drawingStyle()}svg{background:var(--card)}</style>`)
 }
 
 const WIDE = { width: 860, height: 340 }

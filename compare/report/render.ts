@@ -5,11 +5,10 @@ import { type Finding, findings } from '../findings.ts'
 import { latencyText } from '../number-text.ts'
 import type { Results } from '../results.ts'
 import { clientShareOf } from '../summary.ts'
-import { lookOf } from './palette.ts'
+import { drawingStyle, lookOf } from './palette.ts'
 import { PREDICTIONS } from './predicted.ts'
 import { htmlTable, type Section } from './section.ts'
 import { MEASURED_SECTIONS } from './sections.ts'
-import { STYLE } from './style.ts'
 
 /**
  * Draws a comparison: what it found in words, then every experiment that it holds, then the conditions.
@@ -39,7 +38,7 @@ export function renderReport(results: Results): string {
   const contents = sections.map(({ id, title }) => `<li><a href="#${id}">${escapeHtml(title)}</a></li>`)
   const [commit, command] = [results.commit, results.command].map(escapeHtml)
   return fillPage('report-page', {
-    style: `<style>${STYLE}</style>`,
+    style: `<style>${drawingStyle()}</style>`,
     header: header(results),
     contents: contents.join(''),
     sections: sections.map(({ html }) => html).join('\n'),

@@ -15,6 +15,9 @@ export function fillPage(
   name: 'verdict-page' | 'report-page',
   parts: Readonly<Record<string, string>>,
 ): string {
-  const page = readFileSync(new URL(`${name}/index.html`, BUILT), 'utf8')
+  const page = builtFile(`${name}/index.html`)
   return page.replace(PLACE, (place, inComment, inText) => parts[inComment ?? inText] ?? place)
 }
+
+/** Reads a file that the build of a page has left in dist/. */
+export const builtFile = (path: string): string => readFileSync(new URL(path, BUILT), 'utf8')

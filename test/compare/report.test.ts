@@ -128,7 +128,7 @@ describe('files', () => {
     for (const { path, text } of pictures) {
       expect(page?.text).toContain(`src="${path}"`)
       expect(text).toMatch(
-        /^<svg class="chart" xmlns="http:\/\/www\.w3\.org\/2000\/svg"[^>]*><style>.*prefers-color-scheme:dark/,
+        /^<svg class="chart" xmlns="http:\/\/www\.w3\.org\/2000\/svg"[^>]*><style>.*prefers-color-scheme: dark/,
       )
       expect(text).not.toMatch(/NaN|undefined|Infinity/)
     }

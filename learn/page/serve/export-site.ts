@@ -1,5 +1,5 @@
 /** Writes the page and the guide as files that any web server can host, under any path. */
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { escapeHtml } from '../../../sim/checker/explain/text.ts'
 import { recordRun } from '../board/told-run.ts'
@@ -13,19 +13,6 @@ import { builtPage } from './page-files.ts'
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
 
-const STYLE = `body { max-width: 46rem; margin: auto; padding: 1rem; font: 1.1rem/1.55 Charter, Georgia, serif }
-h1, h2, h3 { line-height: 1.2 }
-nav, .boxes { display: flex; flex-wrap: wrap; gap: 0.5rem }
-nav { justify-content: space-between; margin: 1rem 0 }
-pre, .table { overflow: auto }
-table { border-collapse: collapse }
-th, td { padding: 0.2rem 0.5rem; border-bottom: 1px solid #8886; text-align: left }
-details { margin: 0.8rem 0; padding-left: 0.8rem; border-left: 3px solid #8886 }
-summary { cursor: pointer }
-.boxes { margin: 0.4rem 0 1.2rem; font: 0.85rem/1.4 system-ui, sans-serif }
-.boxes > div { flex: 1; padding: 0.3rem 0.5rem; border: 1px solid #888; border-radius: 6px }
-.boxes > .looked-at { box-shadow: 0 0 0 3px #f5cd47 }`
-
 /** Files of the same names are replaced, and all others stay. @returns the number of files written. */
 export async function exportSite(
   directory: string,
@@ -33,6 +20,7 @@ export async function exportSite(
 ): Promise<number> {
   const texts: Texts = JSON.parse(await readFile(join(pageDirectory, 'guide.json'), 'utf8'))
   await mkdir(join(directory, 'guide'), { recursive: true })
+  await copyFile(join(pageDirectory, 'site.css'), join(directory, 'guide', 'site.css'))
   const app = await readFile(join(pageDirectory, 'index.html'), 'utf8')
   const hint = ' <a href="guide/index.html">The guide</a> can be read without them.</noscript>'
   await writeFile(join(directory, 'index.html'), app.replace('</noscript>', hint))
@@ -42,7 +30,7 @@ export async function exportSite(
     const body = html.replace('<h2>Exercises', (heading) => runs + heading)
     await writeFile(join(directory, 'guide', `${name}.html`), pageOf({ title, body }, chapter))
   }
-  return Object.keys(texts).length + 1
+  return Object.keys(texts).length + 2
 }
 
 function pageOf(
@@ -61,7 +49,7 @@ function pageOf(
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>${escapeHtml(title)} · Catenary</title>
-<style>${STYLE}</style>
+<link rel="stylesheet" href="site.css">
 ${nav}
 <main>${body}</main>
 ${nav}
