@@ -1,0 +1,186 @@
+/**
+ * What each page says, by the file that defines the numbers in it. `{NAME}` stands for the value of that
+ * constant, in the unit that follows. When a page states another limit, add a piece of its sentence here.
+ */
+export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  'README.md': {
+    'protocol/limits.ts': [
+      'key | 1 to {KEY_BYTES_MAX} bytes',
+      'value | up to {VALUE_BYTES_MAX} MiB',
+      '`transaction` | {KEYS_PER_COMMAND_MAX};',
+    ],
+    'chain/limits.ts': ['{dirtyEntriesMax} or {dirtyBytesMax} MiB, then `OVERLOADED`'],
+    'client/arguments.ts': ['with retries | up to {TIMEOUT_MS_MAX} minutes'],
+    'client/connect.ts': ['{TIMEOUT_MS} seconds by default'],
+    'protocol/timers.ts': ['differ by less than {DRIFT_BOUND}%'],
+  },
+  'docs/ARCHITECTURE.md': {
+    'chain/limits.ts': [
+      'share {linkBytesMax} MiB of unconfirmed',
+      "The heartbeat is the chain's, {heartbeatMs} ms",
+    ],
+    'protocol/slots.ts': ['There are {SLOT_COUNT} slots'],
+    'protocol/timers.ts': ['two clocks differ by less than {DRIFT_BOUND} %'],
+    'protocol/transport.ts': ['more than {queueBytesMax} MiB wait for it'],
+    'runtime/coordinator/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
+    'runtime/doors/redis/slice.ts': ['Redis connection after {SLICE_MS} ms'],
+    'runtime/server/data-server-options.ts': ['A tick comes every {TICK_MS} ms'],
+    'runtime/storage/lmdb-store.ts': ['batches: {BATCH.bytes} MiB, {BATCH.keys} keys or {BATCH.delayMs} s'],
+    'runtime/storage/wal/segments.ts': ['{RESERVE_BYTES} KiB at a time'],
+    'runtime/storage/wal/wal.ts': [
+      '`interval` syncs every {intervalMs} ms',
+      'below {BLOCKING.bytesMax} KiB and syncs have taken less than {BLOCKING.msMax} ms',
+      'segments of {segmentBytesMax} MiB',
+    ],
+    'transport/turn-time.ts': ['after {TURN_MS} ms of a turn'],
+  },
+  'docs/CHANGEFEED.md': {
+    'chain/limits.ts': ['changes or {changesPageBytes} MiB)', 'keeps the newest {retainedBytesMax} MiB'],
+    'client/watch.ts': ['a page ({PAGE_CHANGES} changes'],
+  },
+  'docs/COORDINATOR.md': {
+    'coordinator/raft/limits.ts': [
+      'chunks of {snapshotChunkBytesMax} KiB',
+      'at most {retainedEntriesMax} entries or {retainedBytesMax} MiB',
+    ],
+    'coordinator/znodes/limits.ts': [
+      'delete at most {reapedPerCheckMax} at a time',
+      'bytes | {watchMemoryMax} MiB',
+      'or {pendingBytesPause} MiB | its socket',
+      'multiRead | {multiReadBytesMax} MiB',
+    ],
+    'coordinator/znodes/tree.ts': ['its data and {ZNODE_BYTES} bytes'],
+    'coordinator/znodes/watches.ts': ['its path and {WATCH_BYTES} bytes'],
+    'protocol/zookeeper/frames.ts': ['at most {PACKET_BYTES_MOST}, the same'],
+    'runtime/coordinator/door-limits.ts': [
+      'sessions of the ensemble | {SESSIONS_MAX};',
+      'after {SLOW_CLIENT_MS} s without progress',
+      'ticks and at least {LONG_SESSION_MS} s',
+    ],
+    'runtime/coordinator/leader-duties.ts': ['given up after {RECONFIG_PATIENCE_MS} s'],
+    'runtime/coordinator/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
+    'runtime/doors/zookeeper/client-connection.ts': [
+      'has not read | {OUTPUT_PAUSE_BYTES} MiB | its socket is not read; at {OUTPUT_BYTES_MAX} MiB',
+    ],
+    'runtime/doors/zookeeper/door.ts': ['first packet | {GREETING_MS} s', 'with a secret after {TRIAL_MS} s'],
+    'runtime/doors/zookeeper/places.ts': ['of all addresses | {STRANGERS_MAX},'],
+  },
+  'docs/ERRORS.md': {
+    'chain/limits.ts': ['for one session ({sessionResultsMax}', 'slower than {retainedBytesMax} MiB'],
+    'client/connect.ts': ['{TIMEOUT_MS} seconds by default'],
+    'protocol/limits.ts': [
+      'key above {KEY_BYTES_MAX} KiB',
+      'values above {VALUE_BYTES_MAX} MiB',
+      'an answer above {READ_BYTES_MAX} MiB',
+    ],
+  },
+  'docs/NATS.md': {
+    'protocol/transport.ts': ['is bounded ({queueBytesMax} MiB)'],
+    'runtime/doors/nats/gateway.ts': ['works on {AT_WORK_MAX} requests'],
+    'runtime/doors/nats/requests.ts': ['wait, {WAIT_MS_MAX} seconds at most'],
+  },
+  'docs/OPERATIONS.md': {
+    'chain/limits.ts': [
+      'in memory ({retainedBytesMax} MiB per chain)',
+      '{retainedBytesMax} MiB of recent entries, up to {dirtyBytesMax} MiB',
+    ],
+    'coordinator/manager/limits.ts': [
+      'or after {settleMs} seconds with those',
+      'has registered for {quietMs} seconds',
+    ],
+    'coordinator/manager/placement.ts': ['mean is at least {WEIGHED_BYTES_MIN} MiB'],
+    'runtime/coordinator/door-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
+    'runtime/server/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
+    'runtime/storage/disk-space.ts': [
+      'less than {RESERVE_BYTES} MiB of free space',
+      'the reserve of {RESERVE_BYTES} MiB',
+    ],
+    'runtime/storage/lmdb/store-file.ts': ['maps {MAP_BYTES} GiB'],
+    'runtime/storage/wal/wal.ts': ['synced every {intervalMs} ms', 'segments of {segmentBytesMax} MiB'],
+  },
+  'docs/PROTOCOL.md': {
+    'chain/limits.ts': [
+      'heartbeat every {heartbeatMs} ms',
+      'a broken link; again every {retryMs} ms',
+      'at most {snapshotPagesInFlight} unconfirmed',
+      'The replica counts {delegationMs} ms',
+      'does not help for {stallMs} seconds',
+    ],
+    'chain/link-upstream.ts': ['every {ACK_EVERY} entries'],
+    'client/arguments.ts': ['may last {TIMEOUT_MS_MAX} minutes'],
+    'coordinator/manager/limits.ts': [
+      'another {suspicionMs} seconds, at most once in {demotionEveryMs} seconds',
+    ],
+    'protocol/frame.ts': [
+      'a hello, at most {HELLO_BYTES_MAX} bytes',
+      'the protocol version ({PROTOCOL_VERSION})',
+    ],
+    'protocol/transport.ts': ['A body has at most {frameBytesMax} MiB'],
+    'runtime/coordinator/member.ts': ['were heard, every {HEARD_MS} ms'],
+    'runtime/server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
+    'runtime/server/value-fan-out.ts': [
+      '{PATIENCE_MS} ms after a position',
+      'asked again every {AGAIN_MS} ms',
+    ],
+    'transport/tcp.ts': ['The hello has {HELLO_TIMEOUT_MS} seconds', 'there are at most {STRANGERS_MAX}.'],
+  },
+  'docs/REDIS.md': {
+    'chain/limits.ts': ['changes at most {writesPerEntryMax} items'],
+    'protocol/limits.ts': [
+      'A key has 1 to {KEY_BYTES_MAX} bytes, any bytes, and a value at most {VALUE_BYTES_MAX} MiB',
+      'names at most {KEYS_PER_COMMAND_MAX} keys',
+    ],
+    'runtime/doors/redis/channels.ts': [
+      'together may use {NAMES_BYTES_MAX} MiB, and patterns {PATTERNS_BYTES_MAX} MiB',
+      'its name plus {PLACE_BYTES} bytes',
+    ],
+    'runtime/doors/redis/commands/channels.ts': ['at most {SUBSCRIPTIONS_MAX} subscriptions'],
+    'runtime/doors/redis/commands/tracking.ts': ['at most {PREFIXES_MAX} prefixes'],
+    'runtime/doors/redis/glob.ts': ['PUBSUB have at most {PATTERN_BYTES_MAX} bytes'],
+    'runtime/doors/redis/libraries.ts': ['at most {CODE_BYTES_MAX} KiB together'],
+    'runtime/doors/redis/settings.ts': [
+      'takes {connectionsMax} connections',
+      'A request has at most {requestBytesMax} MiB, and all waiting requests together {inputBytesMax} MiB',
+      'more than {outputPauseBytes} MiB of unread',
+      'Up to {pipelineBytesMax} MiB of requests',
+      'nothing for {deadlockMs} s is disconnected',
+      'one value of up to {bytesBehindWriteMax} KiB',
+      'remembers {trackedBytesMax} MiB',
+    ],
+    'runtime/doors/redis/slice.ts': ['runs for {SLICE_MS} ms'],
+    'runtime/doors/redis/space.ts': ['take at most {COPIED_MAX} members'],
+    'runtime/server/data-server-options.ts': ['up to a tick ({TICK_MS} ms) late'],
+  },
+  'docs/SECURITY.md': {
+    'chain/limits.ts': ['{resultBytesMax} GiB in each chain'],
+    'protocol/limits.ts': [
+      'at most {BODY_ITEMS_MAX} items',
+      'at most {CLIENT_MESSAGES_MAX} requests, or {CHAIN_MESSAGES_MAX} messages of replicas',
+      'may have {CONFIG_BYTES_MAX} KiB',
+    ],
+    'protocol/scram.ts': ['for more than {ITERATIONS_MAX}, which'],
+    'runtime/closed-lines.ts': ['At most {LINES_PER_SECOND} lines a second'],
+    'runtime/doors/http.ts': [
+      '{CONNECTIONS_MAX}: one more closes the one',
+      '{UNANSWERED_MAX} answers; closed after {SILENCE_MS} s',
+    ],
+    'runtime/doors/redis/request-reader.ts': [
+      'at most {STRANGERS_ARGUMENTS_MAX} arguments of {STRANGERS_BULK_BYTES_MAX} KiB',
+    ],
+    'runtime/doors/redis/settings.ts': [
+      'has {loginTimeoutMs} s for its login. {strangersMax} may be',
+      'connections` | {connectionsPerAddressMax} |',
+      'closed at {outputBytesMax} MiB of messages',
+    ],
+    'runtime/security/logins.ts': ['At most {PENDING_PER_NETWORK_MAX} logins wait'],
+    'runtime/security/user-znode.ts': ['up to {GRANTS_MAX} grants'],
+    'runtime/storage/lmdb/physical-keys.ts': ['A key of more than {SHORT_KEY_BYTES_MAX} bytes'],
+    'transport/socket-server.ts': ['{HANDSHAKES_MAX} may be unfinished'],
+    'transport/tcp-connection.ts': ['must end within {FRAME_TIMEOUT_MS} s |'],
+    'transport/tcp.ts': [
+      '| connections | {CONNECTIONS_MAX};',
+      '{HELLO_TIMEOUT_MS} s for the first message',
+      'together | {HELD_BYTES_MAX} MiB',
+    ],
+  },
+}
