@@ -18,7 +18,7 @@ const UNITS: Readonly<Record<string, number>> = {
   ...{ s: 1000, seconds: 1000, minutes: 60_000, '%': 0.01 },
 }
 
-/** Computes a constant such as `64 * 1024 ** 2`. The name `A.b` stands for the field `b` of the constant `A`. */
+/** Computes a constant such as `64 * 1024 ** 2`. The name `A.b` means the field `b` of the constant `A`. */
 function constantIn(source: string, name: string): number {
   const [field, owner] = name.split('.').reverse()
   const from = owner === undefined ? '' : `const ${owner}\\b[^]*?`
