@@ -25,6 +25,7 @@ import { createRaft, EMPTY_HARD_STATE, EMPTY_SNAPSHOT, type Raft } from '../coor
 import { step } from '../coordinator/raft/step.ts'
 import type { BrokenRaft } from './broken/rule.ts'
 import { deepFreeze } from './deep-freeze.ts'
+import { isSameEntry } from './rules/raft.ts'
 
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta
@@ -292,12 +293,6 @@ export function withSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog:
   if (lastIndex <= disk.snapshot.meta.lastIndex) return disk
   const entries = keepsLog ? disk.entries : disk.entries.filter(({ index }) => index > lastIndex)
   return { ...disk, snapshot, entries }
-}
-
-export function isSameEntry(one: LogEntry, other: LogEntry | undefined): boolean {
-  if (one === other) return true
-  if (one.term !== other?.term || one.index !== other.index) return false
-  return one.command === other.command || one.command?.join() === other.command?.join()
 }
 
 const printEntries = (entries: readonly LogEntry[]): string =>

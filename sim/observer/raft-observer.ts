@@ -1,7 +1,16 @@
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import type { LogIndex, Term } from '../../coordinator/raft/ids.ts'
+import type { Term } from '../../coordinator/raft/ids.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
+import {
+  type CommittedEntry,
+  checkComplete,
+  checkMajority,
+  checkMatching,
+  checkOnlyLeader,
+  type HeldEntry,
+  isSameEntry,
+} from '../rules/raft.ts'
 import { must } from '../rules/violation.ts'
 import type { ClusterSight, CoordinatorSight } from './sight.ts'
 
@@ -20,15 +29,6 @@ interface Seen {
 }
 
 /**
- * An entry that was seen in some log. By LogMatching, its index and term determine its command and its
- * predecessor.
- */
-interface Known {
-  readonly entry: LogEntry
-  readonly previousTerm: number | null
-}
-
-/**
  * Checks Raft's five properties (Raft §5, Figure 3) over all members and all time: who led which term, what
  * was ever appended under an index and a term, and what was committed. It looks at one member after each of
  * its steps, and only at what is new there.
@@ -37,14 +37,10 @@ export class RaftObserver {
   readonly #sight: ClusterSight
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
-  readonly #known = new Map<number, Map<number, Known>>()
+  /** The first entry that was seen in any log, by its index and term. */
+  readonly #known = new Map<number, Map<number, HeldEntry>>()
   /** `#committed[i]` has index i + 1. */
-  readonly #committed: LogEntry[] = []
-  /**
-   * Term of the leader that first called each entry committed. An entry of an older term is committed
-   * together with one of the leader's own term (Raft §5.4.2).
-   */
-  readonly #committedIn: number[] = []
+  readonly #committed: CommittedEntry[]
   /** Members whose disk was lost since they were seen last. */
   readonly #wiped = new Set<string>()
   readonly #onCommitted: (entry: LogEntry, who: string) => void
@@ -56,14 +52,13 @@ export class RaftObserver {
     /** Entries that were committed before this observer began. */
     committed: readonly LogEntry[] = [],
   ) {
-    this.#committed.push(...committed)
-    this.#committedIn.push(...committed.map(({ term }) => term))
+    this.#committed = committed.map((entry) => ({ entry, inTerm: entry.term }))
     this.#sight = sight
     this.#onCommitted = onCommitted
   }
 
   get committed(): readonly LogEntry[] {
-    return this.#committed
+    return this.#committed.map(({ entry }) => entry)
   }
 
   /** An operator has emptied a member's disk, so the member has forgotten its promises. */
@@ -133,20 +128,15 @@ export class RaftObserver {
     }
     const { term, log } = raft
     const known = this.#leaders.get(term)
-    must(
-      'ElectionSafety',
-      known === undefined || known === name,
-      name,
-      () => `${known} leads term ${term}, too`,
-    )
+    checkOnlyLeader(name, term, known)
     if (known === undefined) {
       this.#leaders.set(term, name)
-      this.#checkComplete(name, raft)
+      checkComplete(name, term, this.#committed, (entry) => holds(raft, entry))
     }
     if (seen.led?.term === term) {
       const { last, lastIndex } = seen.led
       const held = log.slice(asLogIndex(lastIndex), asLogIndex(lastIndex))[0]
-      const kept = lastIndex <= log.base.lastIndex || isSameEntry(last, held)
+      const kept = lastIndex <= log.base.lastIndex || last === null || isSameEntry(last, held)
       must(
         'LeaderAppendOnly',
         log.last >= lastIndex && kept,
@@ -158,29 +148,7 @@ export class RaftObserver {
     seen.led = { term, last: log.slice(log.last, log.last)[0] ?? null, lastIndex: log.last }
   }
 
-  /**
-   * LeaderCompleteness, checked at the moment of election: by LogMatching, the newest committed entry stands
-   * for all of them.
-   */
-  #checkComplete(name: string, raft: Raft): void {
-    // A candidate may receive its last vote after a leader of a higher term has committed. It need not know
-    // those entries.
-    let last = this.#committed.length - 1
-    while (last >= 0 && (this.#committedIn[last] ?? 0) >= raft.term) last--
-    const newest = this.#committed[last]
-    if (newest === undefined) return
-    must(
-      'LeaderCompleteness',
-      holds(raft, newest.index, newest.term),
-      name,
-      () => `elected in term ${raft.term} without the committed entry ${newest.index} of term ${newest.term}`,
-    )
-  }
-
-  /**
-   * LogMatching by induction: each new entry of this log equals the entry that others hold under its index
-   * and term, and so does the one before it.
-   */
+  /** Checks each entry that is new in this log. */
   #checkLog(name: string, seen: Seen, raft: Raft): void {
     const { log } = raft
     const { terms } = seen
@@ -200,31 +168,21 @@ export class RaftObserver {
   #checkEntry(name: string, raft: Raft, index: number, term: Term): void {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     if (entry === undefined) return
-    const previousTerm = raft.log.termAt(asLogIndex(index - 1))
+    const held = { entry, previousTerm: raft.log.termAt(asLogIndex(index - 1)) }
     let ofIndex = this.#known.get(index)
     if (ofIndex === undefined) {
       ofIndex = new Map()
       this.#known.set(index, ofIndex)
     }
     const known = ofIndex.get(term)
-    if (known === undefined) {
-      ofIndex.set(term, { entry, previousTerm })
-      return
-    }
-    const samePrevious =
-      previousTerm === null || known.previousTerm === null || previousTerm === known.previousTerm
-    must(
-      'LogMatching',
-      samePrevious && sameCommand(known.entry, entry),
-      name,
-      () => `entry ${index} of term ${term} differs from another member's, or follows another entry`,
-    )
+    if (known === undefined) ofIndex.set(term, held)
+    else checkMatching(name, held, known)
   }
 
   #checkCommit(name: string, seen: Seen, raft: Raft): void {
     for (let index = seen.commit + 1; index <= raft.commit; index++) {
       const term = raft.log.termAt(asLogIndex(index))
-      const known = this.#committed[index - 1]
+      const known = this.#committed[index - 1]?.entry
       if (known !== undefined) {
         must(
           'StateMachineSafety',
@@ -244,43 +202,22 @@ export class RaftObserver {
       name,
       () => `has a snapshot of entry ${index}, which nobody committed`,
     )
-    this.#checkDurable(name, raft, entry)
-    for (const { name: other, raft: leader } of this.#sight.coordinators) {
-      if (leader?.role.type !== 'leader' || leader.term <= raft.term) continue
-      must(
-        'LeaderCompleteness',
-        holds(leader, entry.index, entry.term),
-        other,
-        () => `leads term ${leader.term} without entry ${index} of term ${entry.term}, which ${name} commits`,
-      )
-    }
-    this.#committed.push(entry)
-    this.#committedIn.push(raft.term)
+    checkMajority(name, entry, raft.voters, (voter) => this.#isDurableAt(voter, entry))
+    const committed = { entry, inTerm: raft.term }
+    for (const { name: other, raft: leader } of this.#sight.coordinators)
+      if (leader?.role.type === 'leader')
+        checkComplete(other, leader.term, [committed], () => holds(leader, entry))
+    this.#committed.push(committed)
     // Nothing else can be appended at this index any more, though a lagging log may still hold an entry of
     // another term there.
     this.#onCommitted(entry, name)
   }
 
-  /** AckAfterDurable: a majority would still hold the entry after a power cut of all members. */
-  #checkDurable(name: string, raft: Raft, entry: LogEntry): void {
-    const durableAt = (voter: string) => {
-      if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
-      const sight = this.#sight.coordinators.find((one) => one.name === voter)
-      const member = sight?.raft ?? this.#seen.get(voter)?.raft
-      return (
-        member !== undefined &&
-        member.writes.durableLast >= entry.index &&
-        holds(member, entry.index, entry.term)
-      )
-    }
-    const count = raft.voters.filter(durableAt).length
-    must(
-      'AckAfterDurable',
-      count * 2 > raft.voters.length,
-      name,
-      () =>
-        `commits entry ${entry.index} of term ${entry.term}, durable at ${count} of ${raft.voters.length}`,
-    )
+  #isDurableAt(voter: string, entry: LogEntry): boolean {
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
+    const sight = this.#sight.coordinators.find((one) => one.name === voter)
+    const member = sight?.raft ?? this.#seen.get(voter)?.raft
+    return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
   }
 
   /** Checks every log as a whole, which is slow. */
@@ -289,7 +226,7 @@ export class RaftObserver {
       if (raft === null) continue
       for (let index = raft.log.base.lastIndex + 1; index <= raft.log.last; index++) {
         const term = raft.log.termAt(asLogIndex(index))
-        const committed = this.#committed[index - 1]
+        const committed = this.#committed[index - 1]?.entry
         if (term !== null) this.#checkEntry(name, raft, index, term)
         const same = index > raft.commit || committed === undefined || committed.term === term
         must('StateMachineSafety', same, name, () => `entry ${index} is of term ${term} in its log`)
@@ -312,16 +249,6 @@ const isUnchanged = (seen: Seen, raft: Raft): boolean =>
   (seen.led !== null) === (raft.role.type === 'leader')
 
 /** Whether a log has this very entry, or a snapshot of it. */
-function holds({ log }: Raft, index: LogIndex, term: Term): boolean {
+function holds({ log }: Raft, { index, term }: LogEntry): boolean {
   return index < log.base.lastIndex || log.termAt(index) === term
-}
-
-const isSameEntry = (a: LogEntry | null, b: LogEntry | undefined): boolean =>
-  a === null || (b !== undefined && a.term === b.term && a.index === b.index && sameCommand(a, b))
-
-function sameCommand(a: LogEntry, b: LogEntry): boolean {
-  if (a === b || a.command === b.command) return true
-  if (a.command === null || b.command === null || a.command.length !== b.command.length) return false
-  for (let i = 0; i < a.command.length; i++) if (a.command[i] !== b.command[i]) return false
-  return true
 }

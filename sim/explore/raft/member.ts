@@ -12,6 +12,7 @@ import type { BrokenRaft } from '../../broken/rule.ts'
 import { deepFreeze } from '../../deep-freeze.ts'
 import type { Interner } from '../../interner.ts'
 import { type RaftEffects, RaftNode } from '../../raft-node.ts'
+import type { HeldEntry } from '../../rules/raft.ts'
 import { type CanonicalRules, canonicalText, plainText } from '../canonical.ts'
 import type { LocalMachine } from '../local-states.ts'
 
@@ -43,10 +44,10 @@ export interface MemberSummary {
   readonly canQuiet: boolean
   /** How many writes are on their way. */
   readonly pending: number
-  /** The log, each entry as `index/term/command`. */
-  readonly log: readonly string[]
-  /** The entries on the disk, each as `index/term`. */
-  readonly disk: ReadonlySet<string>
+  readonly log: readonly HeldEntry[]
+  /** The log as text, each entry as `index/term/command`. */
+  readonly text: string
+  readonly disk: readonly LogEntry[]
 }
 
 export interface MemberOptions {
@@ -184,10 +185,12 @@ function summarize({ up, raft, disk, pending }: RaftNode): MemberSummary {
     canQuiet: false,
     pending: pending.length,
     log: [],
-    disk: new Set(disk.entries.map(({ index, term }) => `${index}/${term}`)),
+    text: '',
+    disk: disk.entries,
   } as const
   if (!up) return down
   const { role, term, commit, leader, electionElapsed } = raft
+  const entries = logOf(raft.log)
   return {
     ...down,
     role: role.type,
@@ -195,7 +198,8 @@ function summarize({ up, raft, disk, pending }: RaftNode): MemberSummary {
     commit,
     canSync: pending.length > 0,
     canQuiet: role.type === 'follower' && leader !== null && electionElapsed < LIMITS.electionTicksMin,
-    log: logOf(raft.log).map(nameOf),
+    log: entries.map((entry, i) => ({ entry, previousTerm: entries[i - 1]?.term ?? null })),
+    text: entries.map(nameOf).join(' '),
   }
 }
 

@@ -11,12 +11,22 @@
  * - A crashed member that never starts again is one that is slow, to all others: every crash may be followed
  *   by a start.
  */
+
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asMemberId, type MemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { BrokenRule } from '../../broken/rule.ts'
 import { deepFreeze } from '../../deep-freeze.ts'
 import { Interner } from '../../interner.ts'
+import {
+  type CommittedEntry,
+  checkComplete,
+  checkMajority,
+  checkMatching,
+  checkOnlyLeader,
+  isSameEntry,
+} from '../../rules/raft.ts'
 import { plainText } from '../canonical.ts'
 import { asItIs, LocalStates, type Sizes, type Wrap } from '../local-states.ts'
 import { Queues } from '../queues.ts'
@@ -53,9 +63,8 @@ export const RAFT_SCOPE: RaftScope = {
 
 interface History {
   /** The leader of each term. */
-  readonly leaders: readonly (readonly [term: number, member: number])[]
-  /** Entries, and the term whose leader committed them. */
-  readonly committed: readonly { readonly entry: string; readonly in: number }[]
+  readonly leaders: Readonly<Record<number, string>>
+  readonly committed: readonly CommittedEntry[]
   readonly proposed: number
 }
 
@@ -85,7 +94,6 @@ export class RaftModel implements Model {
   readonly #queues = new Queues()
   readonly #locals: LocalStates<ExploredMember, MemberEvent, MemberEffects, MemberSummary>
   readonly #histories = new Interner<History>()
-  readonly #pairs = new Map<number, string | null>()
   readonly after: Int32Array
   #lines: string[] | null = null
 
@@ -123,7 +131,7 @@ export class RaftModel implements Model {
     const { crashes, campaigns, heartbeats } = this.#scope
     const state = new Int32Array(this.width)
     for (let i = 0; i < this.#count; i++) state[i] = this.#locals.root(i)
-    state[this.#historyAt] = this.#intern({ leaders: [], committed: [], proposed: 0 })
+    state[this.#historyAt] = this.#intern({ leaders: {}, committed: [], proposed: 0 })
     state[this.#budgetAt] = (crashes << CRASHES) | (campaigns << CAMPAIGNS) | (heartbeats << HEARTBEATS)
     return state
   }
@@ -241,6 +249,7 @@ export class RaftModel implements Model {
 
   #move(member: number, event: number): void {
     this.#lines?.push(`${this.#ids[member]} <= ${printEvent(this.#locals.eventOf(event))}`)
+    const before = this.#member(this.after, member)
     const outcome = this.#locals.move(at(this.after, member), event)
     if (typeof outcome === 'string') throw new Broken(outcome)
     this.after[member] = outcome.to
@@ -250,74 +259,42 @@ export class RaftModel implements Model {
       const lost = this.#scope.network === 'fifo' && !this.#member(this.after, to).up
       if (!lost) this.#post(member, to, packet)
     }
-    this.#lines?.push(`    ${printSummary(this.#member(this.after, member))}`)
-    this.#judgeLeader(member)
-    for (const entry of applied) this.#judgeApplied(member, nameOf(entry), entry.index)
+    const [who, now] = [this.#ids[member] ?? '', this.#member(this.after, member)]
+    this.#lines?.push(`    ${printSummary(now)}`)
+    if (now.role === 'leader') this.#judgeLeader(who, now)
+    for (const entry of applied) this.#judgeApplied(who, now, entry)
+    if (now.text === before.text) return
+    for (let other = 0; other < this.#count; other++) {
+      const { log } = this.#member(this.after, other)
+      if (other !== member) for (const held of now.log) checkMatching(who, held, log[held.entry.index - 1])
+    }
   }
 
-  /** ElectionSafety (Raft §5.2), and LeaderCompleteness (§5.4) at the moment of the election. */
-  #judgeLeader(member: number): void {
-    const { role, term, log } = this.#member(this.after, member)
-    if (role !== 'leader') return
+  #judgeLeader(who: string, { term, log }: MemberSummary): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
-    const known = history.leaders.find(([led]) => led === term)
-    if (known !== undefined) {
-      if (known[1] === member) return
-      throw new Broken(`ElectionSafety: ${this.#ids[known[1]]} and ${this.#ids[member]} lead term ${term}`)
-    }
-    // A leader of an earlier term may win late. It owes nothing to later ones.
-    const missing = history.committed.find((one, i) => one.in < term && log[i] !== one.entry)
-    if (missing !== undefined)
-      throw new Broken(`LeaderCompleteness: ${this.#ids[member]} leads term ${term} without ${missing.entry}`)
-    const leaders = [...history.leaders, [term, member] as const].sort(([a], [b]) => a - b)
-    this.after[this.#historyAt] = this.#intern({ ...history, leaders })
+    checkOnlyLeader(who, term, history.leaders[term])
+    if (term in history.leaders) return
+    checkComplete(who, term, history.committed, (entry) => isSameEntry(entry, log[entry.index - 1]?.entry))
+    this.after[this.#historyAt] = this.#intern({ ...history, leaders: { ...history.leaders, [term]: who } })
   }
 
   /** StateMachineSafety (Raft §5.4.3), and that what is committed would survive a power cut of everything. */
-  #judgeApplied(member: number, entry: string, index: number): void {
+  #judgeApplied(who: string, { term }: MemberSummary, entry: LogEntry): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
-    const known = history.committed[index - 1]?.entry
-    if (known === entry) return
-    if (known !== undefined)
-      throw new Broken(`StateMachineSafety: ${this.#ids[member]} applies ${entry}, ${known} was applied`)
-    if (index !== history.committed.length + 1)
-      throw new Broken(
-        `StateMachineSafety: ${this.#ids[member]} applies ${entry} after ${history.committed.length}`,
-      )
-    const [, term] = entry.split('/')
-    let holders = 0
-    for (let i = 0; i < this.#count; i++)
-      if (this.#member(this.after, i).disk.has(`${index}/${term}`)) holders++
-    if (holders * 2 <= this.#count)
-      throw new Broken(`AckAfterDurable: ${this.#ids[member]} commits ${entry}, durable on ${holders}`)
-    const committed = [...history.committed, { entry, in: this.#member(this.after, member).term }]
+    if (isSameEntry(entry, history.committed[entry.index - 1]?.entry)) return
+    if (entry.index !== history.committed.length + 1) {
+      const applied = history.committed.map((one) => nameOf(one.entry)).join(' ')
+      throw new Broken(`StateMachineSafety: ${who} applies ${nameOf(entry)} after [${applied}]`)
+    }
+    checkMajority(who, entry, this.#ids, (_, i) =>
+      this.#member(this.after, i).disk.some((stored) => isSameEntry(entry, stored)),
+    )
+    const committed = [...history.committed, { entry, inTerm: term }]
     this.after[this.#historyAt] = this.#intern({ ...history, committed })
   }
 
   check(state: Int32Array): Wrong | null {
-    for (let a = 0; a < this.#count; a++) {
-      for (let b = a + 1; b < this.#count; b++) {
-        const wrong = this.#compare(at(state, a), at(state, b))
-        if (wrong !== null)
-          return { message: `LogMatching: ${this.#ids[a]} and ${this.#ids[b]}: ${wrong}`, after: [] }
-      }
-    }
     return this.#progress(state).length === 0 ? this.#heals(state) : null
-  }
-
-  /** LogMatching (Raft §5.3). */
-  #compare(a: number, b: number): string | null {
-    const key = a * 2 ** 24 + b
-    const known = this.#pairs.get(key)
-    if (known !== undefined) return known
-    const [x, y] = [this.#locals.summary(a).log, this.#locals.summary(b).log]
-    const placeOf = (entry: string) => entry.slice(0, entry.lastIndexOf('/'))
-    let agreed = Math.min(x.length, y.length)
-    while (agreed > 0 && placeOf(x[agreed - 1] ?? '') !== placeOf(y[agreed - 1] ?? '')) agreed--
-    const differs = x.slice(0, agreed).find((entry, i) => entry !== y[i])
-    const wrong = differs === undefined ? null : `they agree on ${x[agreed - 1]} and not on ${differs}`
-    this.#pairs.set(key, wrong)
-    return wrong
   }
 
   /** Checks that, without more faults, fair time makes one member lead and all hold the same. */
@@ -353,7 +330,7 @@ export class RaftModel implements Model {
     const [first] = members
     if (first === undefined || this.#leaderOf(members) < 0 || members.some(({ up }) => !up)) return false
     return members.every(
-      ({ log, commit }) => log.length > 0 && commit === log.length && log.join() === first.log.join(),
+      ({ log, text, commit }) => commit > 0 && commit === log.length && text === first.text,
     )
   }
 
@@ -399,7 +376,7 @@ function printEvent(event: MemberEvent): string {
     : event.event.type
 }
 
-const printSummary = ({ role, term, commit, log, up }: MemberSummary): string =>
-  up ? `(${role}, term ${term}, log [${log.join(' ')}], commit ${commit})` : '(down)'
+const printSummary = ({ role, term, commit, text, up }: MemberSummary): string =>
+  up ? `(${role}, term ${term}, log [${text}], commit ${commit})` : '(down)'
 
 const at = (state: Int32Array, index: number): number => state[index] ?? 0

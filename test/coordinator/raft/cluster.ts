@@ -1,13 +1,13 @@
 /**
  * A small world for the core: a network that loses, repeats, reorders, delays and digs out ancient messages;
  * disks that lose what was not durable; state machines that compact. Every choice comes from one seed. The
- * five properties of Raft (Figure 3) are checked after every step.
+ * simulator's observer checks the five properties of Raft (Figure 3) after every step.
  */
 
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import type { LogIndex, MemberId } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex, asMemberId, asProposalId, asReadId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asMemberId, asProposalId, asReadId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import type { MemberRow, Membership } from '../../../coordinator/raft/membership.ts'
 import { membershipAt, newestOf } from '../../../coordinator/raft/membership.ts'
@@ -16,13 +16,10 @@ import { fromWire, toWire } from '../../../coordinator/raft/messages.ts'
 import { invariant } from '../../../protocol/invariants.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import {
-  isSameEntry,
-  type RaftEffect,
-  type RaftEffects,
-  RaftNode,
-  withSnapshot,
-} from '../../../sim/raft-node.ts'
+import { RaftObserver } from '../../../sim/observer/raft-observer.ts'
+import type { CoordinatorSight } from '../../../sim/observer/sight.ts'
+import { type RaftEffect, type RaftEffects, RaftNode, withSnapshot } from '../../../sim/raft-node.ts'
+import { checkMajority, checkOnlyLeader, isSameEntry } from '../../../sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
 
 const SMALL: RaftLimits = {
@@ -42,13 +39,11 @@ const SMALL: RaftLimits = {
 }
 
 /** A member, with its state machine. */
-interface Node {
+interface Node extends CoordinatorSight {
   readonly id: MemberId
   readonly member: RaftNode
   applied: LogIndex
   digest: number
-  /** The log at the last look, while the member leads: a leader only appends. */
-  led: { readonly term: number; readonly entries: LogEntry[] } | null
   life: number
   /** How fast its clock goes: a leader with a slow clock leads on while others have elected the next one. */
   rate: number
@@ -88,10 +83,10 @@ export class Cluster {
   #network: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
   #past: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
   #cut = new Set<MemberId>()
-  #committed: LogEntry[] = []
+  readonly #observer: RaftObserver
+  /** The digest of the state machine after each committed entry. */
   #digests: number[] = [0]
-  #leaders = new Map<number, MemberId>()
-  #known = new Map<string, { readonly entry: LogEntry; readonly previousTerm: number }>()
+  #leaders = new Map<number, string>()
   /** What was committed anywhere when each read began. */
   #reads = new Map<string, number>()
   #serial = 0
@@ -120,10 +115,8 @@ export class Cluster {
     const ids = Array.from({ length: size + spare }, (_, n) => `m${n + 1}`)
     this.#founders = ids.slice(0, size)
     this.nodes = ids.map((id) => this.#newNode(asMemberId(id)))
-  }
-
-  get committed(): number {
-    return this.#committed.length
+    const sight = { coordinators: this.nodes, servers: [] }
+    this.#observer = new RaftObserver(sight, (entry, who) => this.#onCommitted(entry, who))
   }
 
   /** One random happening. */
@@ -250,10 +243,14 @@ export class Cluster {
     })
     return {
       id,
+      name: id,
       member,
+      get raft() {
+        return member.up ? member.raft : null
+      },
+      tree: null,
       applied: asLogIndex(0),
       digest: 0,
-      led: null,
       life: 0,
       rate: 0.1 + 0.9 * dice.next(),
     }
@@ -310,7 +307,7 @@ export class Cluster {
       member.disk = withSnapshot(member.disk, torn.snapshot, true)
     member.start(survive)
     const { index, digest } = readSnapshot(member.disk.snapshot.bytes)
-    Object.assign(node, { applied: asLogIndex(index), digest, led: null, life: node.life + 1 })
+    Object.assign(node, { applied: asLogIndex(index), digest, life: node.life + 1 })
   }
 
   #compact(node: Node): void {
@@ -342,7 +339,7 @@ export class Cluster {
 
   #read(node: Node): void {
     this.#serial += 1
-    this.#reads.set(`${node.id}/${node.life}/${this.#serial}`, this.committed)
+    this.#reads.set(`${node.id}/${node.life}/${this.#serial}`, this.counts.commits)
     this.#feed(node, { type: 'read-index', id: asReadId(this.#serial) })
   }
 
@@ -352,8 +349,8 @@ export class Cluster {
 
   #perform(node: Node, effects: RaftEffects): void {
     if (!node.member.up) return
+    this.#observer.look(node)
     for (const effect of effects.all) this.#check(node, effect)
-    this.#checkLeader(node)
     for (const wanted of effects.of('read-snapshot')) {
       const bytesMax = 1 + this.#rng.below(wanted.bytesMax)
       this.#perform(node, node.member.readSnapshot({ ...wanted, bytesMax }))
@@ -362,8 +359,6 @@ export class Cluster {
 
   #check(node: Node, effect: RaftEffect): void {
     switch (effect.type) {
-      case 'persist':
-        return this.#checkLogMatching(node, effect.record.entries ?? [])
       case 'commit':
         for (const entry of effect.entries) this.#apply(node, entry)
         return
@@ -372,7 +367,7 @@ export class Cluster {
       case 'read-ready':
         return this.#checkRead(node, effect.id, effect.index)
       case 'role':
-        if (effect.role === 'leader') this.#checkElected(node)
+        if (effect.role === 'leader') this.#checkElected(node, effect.term)
         return
       default:
         return
@@ -385,12 +380,6 @@ export class Cluster {
       entry.index === node.applied + 1,
       () => `${node.id}: ${entry.index} after ${node.applied}`,
     )
-    if (entry.index > this.#committed.length) {
-      this.#checkDurable(node, entry)
-      this.#committed.push(entry)
-      this.#digests.push(digestOf(this.#digests.at(-1) ?? 0, entry))
-      this.counts.commits += 1
-    }
     node.applied = entry.index
     node.digest = digestOf(node.digest, entry)
     invariant(
@@ -412,71 +401,26 @@ export class Cluster {
     node.digest = digest
   }
 
-  /** What is committed would survive a power cut of everything. */
-  #checkDurable(node: Node, entry: LogEntry): void {
-    const { voters } = node.member.raft
-    const holders = this.nodes.filter(
-      ({ id, member: { disk } }) =>
-        voters.includes(id) &&
-        (disk.snapshot.meta.lastIndex >= entry.index ||
-          disk.entries.some((e) => e.index === entry.index && e.term === entry.term)),
+  /** The observer believes what the cores call durable. Here the disks themselves are asked. */
+  #onCommitted(entry: LogEntry, who: string): void {
+    const voters = this.nodes.find(({ id }) => id === who)?.raft?.voters ?? []
+    const disks = this.nodes.filter(({ id }) => voters.includes(id)).map(({ member }) => member.disk)
+    checkMajority(
+      who,
+      entry,
+      disks,
+      ({ snapshot, entries }) =>
+        snapshot.meta.lastIndex >= entry.index || entries.some((stored) => isSameEntry(entry, stored)),
     )
-    invariant(
-      'AckAfterDurable',
-      holders.length * 2 > voters.length,
-      () => `${node.id} commits ${entry.index}, durable on ${holders.length}`,
-    )
+    this.#digests.push(digestOf(this.#digests.at(-1) ?? 0, entry))
+    this.counts.commits += 1
   }
 
-  /**
-   * Checks by induction that entries of one index and term have the same command and predecessor everywhere.
-   */
-  #checkLogMatching(node: Node, entries: readonly LogEntry[]): void {
-    const { log } = node.member.raft
-    for (const entry of entries) {
-      const previousTerm = log.termAt(asLogIndex(entry.index - 1)) ?? asTerm(-1)
-      const known = this.#known.get(`${entry.index}/${entry.term}`)
-      if (known === undefined) this.#known.set(`${entry.index}/${entry.term}`, { entry, previousTerm })
-      else {
-        const equal =
-          known.previousTerm === previousTerm &&
-          textOf(known.entry.command ?? new Uint8Array()) === textOf(entry.command ?? new Uint8Array())
-        invariant('LogMatching', equal, () => `${node.id} at ${entry.index} of term ${entry.term}`)
-      }
-    }
-  }
-
-  #checkElected(node: Node): void {
-    const { raft } = node.member
+  /** No disk is wiped here, so not even two lives of one member may lead the same term. */
+  #checkElected({ id, life }: Node, term: number): void {
+    checkOnlyLeader(`${id}/${life}`, term, this.#leaders.get(term))
+    this.#leaders.set(term, `${id}/${life}`)
     this.counts.elections += 1
-    const other = this.#leaders.get(raft.term)
-    invariant('ElectionSafety', other === undefined, () => `${other} and ${node.id} in term ${raft.term}`)
-    this.#leaders.set(raft.term, node.id)
-    for (const entry of this.#committed.slice(raft.log.base.lastIndex)) {
-      invariant(
-        'LeaderCompleteness',
-        raft.log.termAt(entry.index) === entry.term,
-        () => `${node.id} lacks ${entry.index}`,
-      )
-    }
-    invariant('LeaderCompleteness', raft.log.last >= this.#committed.length, () => `${node.id} is too short`)
-  }
-
-  #checkLeader(node: Node): void {
-    const { raft } = node.member
-    if (raft.role.type !== 'leader') node.led = null
-    else {
-      const before = node.led?.term === raft.term ? node.led.entries : []
-      const held = raft.log.slice(asLogIndex(raft.log.base.lastIndex + 1), raft.log.last)
-      const first = held[0]?.index ?? 0
-      const kept = before.filter((entry) => entry.index >= first)
-      invariant(
-        'LeaderAppendOnly',
-        held.length >= kept.length && kept.every((entry, n) => isSameEntry(entry, held[n])),
-        () => `${node.id} in term ${raft.term}`,
-      )
-      node.led = { term: raft.term, entries: held }
-    }
   }
 
   #checkRead(node: Node, id: number, index: LogIndex): void {
