@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { type ChainConfig, servingMembers } from '../../../protocol/chain-config.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
 import { World } from './world.ts'
 
 const SEEDS = 60
@@ -31,17 +32,17 @@ function rounds(world: World, count: number): void {
 
 /** Chains that were created on few servers, and perhaps upgraded since, so that they are spread badly. */
 function crookedWorld(seed: number): World {
-  const dice = new World({ seed, serverCount: 1, chainCount: 1, replicationFactor: 1 })
-  const serverCount = 3 + dice.draw(5)
+  const dice = new Rng(seed)
+  const serverCount = 3 + dice.below(5)
   const world = new World({
     ...{ seed, serverCount },
-    chainCount: 1 + dice.draw(8),
-    replicationFactor: 1 + dice.draw(3),
+    chainCount: 1 + dice.below(8),
+    replicationFactor: 1 + dice.below(3),
   })
-  const first = world.servers.slice(0, world.wanted + dice.draw(serverCount - world.wanted + 1))
+  const first = world.servers.slice(0, world.wanted + dice.below(serverCount - world.wanted + 1))
   for (const server of first) world.register(server)
   rounds(world, 60)
-  if (dice.draw(2) === 0)
+  if (dice.below(2) === 0)
     for (const server of first) {
       world.crash(server)
       world.expire(server)

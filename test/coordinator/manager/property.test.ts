@@ -3,13 +3,14 @@ import { recoverChains } from '../../../coordinator/manager/recovery.ts'
 import type { Proposal } from '../../../coordinator/manager/view.ts'
 import { isUnused, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
-import { World, type WorldChain, type WorldServer } from './world.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import { type Chain, type Server, World } from './world.ts'
 
 const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 200 : 500
 const STEPS = 500
 
 /** The rules, checked against what is true and not against what the manager believed. */
-function checkWrite(world: World, chain: WorldChain, proposal: Proposal, electedAtMs: number): void {
+function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs: number): void {
   const { config: after, step } = proposal
   const before = chain.config
   const where = `${after.chain}@${after.epoch} ${step}: ${proposal.reason} at ${world.nowMs}`
@@ -107,7 +108,7 @@ function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): 
   return certain
 }
 
-function wipe(world: World, server: WorldServer, wiped: Set<string>): void {
+function wipe(world: World, server: Server, wiped: Set<string>): void {
   if (server.up) return
   world.wipe(server)
   for (const [id, { config }] of world.chains) {
@@ -119,9 +120,8 @@ function wipe(world: World, server: WorldServer, wiped: Set<string>): void {
 
 function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) => boolean): void {
   world.nowMs += world.draw(120)
-  const server = world.servers[world.draw(world.servers.length)]
-  const chainIds = [...world.chains.keys()]
-  const chainId = chainIds[world.draw(Math.max(1, chainIds.length))] ?? ('c0' as ChainId)
+  const server = world.pick(world.servers)
+  const chainId = world.pick([...world.chains.keys()]) ?? ('c0' as ChainId)
   if (!server) return
   const replica = server.replicas.get(chainId)
   const dice = world.draw(1000)
@@ -173,12 +173,12 @@ function resetWhereLost(world: World): void {
 }
 
 function runSeed(seed: number, totals: Record<string, number>): void {
-  const first = new World({ seed, serverCount: 1, chainCount: 1, replicationFactor: 1 })
+  const first = new Rng(seed)
   const world = new World({
     seed,
-    serverCount: 2 + first.draw(5),
-    chainCount: 1 + first.draw(3),
-    replicationFactor: 1 + first.draw(3),
+    serverCount: 2 + first.below(5),
+    chainCount: 1 + first.below(3),
+    replicationFactor: 1 + first.below(3),
   })
   const off = new Set(
     [
@@ -196,7 +196,7 @@ function runSeed(seed: number, totals: Record<string, number>): void {
       'move-head',
       'balance',
       'add-chain',
-    ].filter(() => first.draw(3) === 0),
+    ].filter(() => first.below(3) === 0),
   )
   const wiped = new Set<string>()
   world.onWrite = (chain, proposal, electedAtMs) => {

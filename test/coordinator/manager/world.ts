@@ -18,6 +18,7 @@ import {
   type Incarnation,
   type ServerId,
 } from '../../../protocol/ids.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** What one replica has in memory: the epoch that it obeys, and whether it answers. */
 interface Replica {
@@ -26,7 +27,7 @@ interface Replica {
   failed: boolean
 }
 
-interface Server {
+export interface Server {
   readonly id: ServerId
   readonly zone: string
   up: boolean
@@ -42,7 +43,7 @@ interface Server {
   readonly memory: Map<ChainId, ChainConfig>
 }
 
-interface Chain {
+export interface Chain {
   config: ChainConfig | null
   version: number
   readonly history: ChainConfig[]
@@ -97,13 +98,13 @@ export class World {
   readonly counts: Record<string, number> = {}
   nowMs = 0
   #plans = 0
-  #rng: number
+  readonly #rng: Rng
 
   constructor(options: WorldOptions) {
     this.options = options
     this.wanted = options.replicationFactor
     this.chainCount = options.chainCount
-    this.#rng = options.seed >>> 0
+    this.#rng = new Rng(options.seed)
     this.servers = Array.from({ length: options.serverCount }, (_, i) => ({
       id: asServerId(`n${i + 1}`),
       zone: `z${i % 3}`,
@@ -118,16 +119,8 @@ export class World {
     this.managers = [this.#newManager(), this.#newManager()]
   }
 
-  /** A number from 0 to n - 1. */
-  draw(n: number): number {
-    this.#rng = (this.#rng + 0x6d2b79f5) >>> 0
-    let t = this.#rng
-    t = Math.imul(t ^ (t >>> 15), t | 1)
-    t ^= t + Math.imul(t ^ (t >>> 7), t | 61)
-    return ((t ^ (t >>> 14)) >>> 0) % n
-  }
-
-  pick = <T>(items: readonly T[]): T | undefined => items[this.draw(Math.max(1, items.length))]
+  draw = (count: number) => this.#rng.below(count)
+  pick = <T>(items: readonly T[]): T | undefined => items[this.draw(items.length)]
   server = (id: ServerId) => this.servers.find((server) => server.id === id)
   count = (what: string) => {
     this.counts[what] = (this.counts[what] ?? 0) + 1
@@ -433,8 +426,6 @@ export class World {
     while (this.managers[0]?.stage !== 0)
   }
 }
-export type WorldChain = Chain
-export type WorldServer = Server
 
 /** Checks that a manager that rests until the tree changes misses nothing, however long that takes. */
 function checkRest(view: ManagerView, state: PlannerState): void {
