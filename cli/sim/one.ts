@@ -95,11 +95,10 @@ async function fewestFaults(result: SimulationResult, choice: SimChoice): Promis
   let fewest = result
   let tries = 0
   await shrink(result.plan, async (plan: FaultPlan) => {
-    tries++
-    note(`shrinking: ${tries} tries, ${fewest.plan.actions.length} faults left`)
     const again = await simulate({ ...choice.options, seed: result.seed, plan })
     const fails = again.failure?.kind === kind
     if (fails && again.plan.actions.length <= fewest.plan.actions.length) fewest = again
+    note(`shrinking: ${++tries} tries, ${fewest.plan.actions.length} faults left`)
     return fails
   })
   return fewest

@@ -3,8 +3,6 @@ import type { FaultAction, FaultPlan } from './plan.ts'
 interface ShrinkOptions {
   /** Greatest number of runs. Default: 400. */
   readonly runsMax?: number
-  /** Called after each run that still failed. */
-  readonly onProgress?: (plan: FaultPlan, runs: number) => void
 }
 
 /** Least duration of a run. */
@@ -13,15 +11,15 @@ const DURATION_MS_MIN = 500
 interface Shrunk {
   readonly plan: FaultPlan
   readonly runs: number
-  /** True: nothing more can be left out, neither an action, nor a client, nor a tenth of the time. */
+  /** False: the greatest number of runs ended the search. */
   readonly smallest: boolean
 }
 
 /**
  * Makes a failing plan small. It leaves out actions by delta debugging (Zeller & Hildebrandt, 2002: in
  * halves, in quarters, at last one at a time), then shortens the run, then removes clients, and begins again
- * while anything of that helps. A run is a function of its plan, so each try is one run and its answer is
- * final.
+ * while anything of that helps. It stops as soon as no action is left. A run is a function of its plan, so
+ * each try is one run and its answer is final.
  *
  * @param stillFails - runs a plan. @returns true where it fails in the way that is looked for.
  * @returns the smallest failing plan that was found; the plan itself where nothing can be left out.
@@ -34,8 +32,7 @@ export async function shrink(
   stillFails: (plan: FaultPlan) => Promise<boolean>,
   options: ShrinkOptions = {},
 ): Promise<Shrunk> {
-  const runsMax = options.runsMax ?? 400
-  const trial = new Trial(plan, stillFails, runsMax, options.onProgress ?? (() => {}))
+  const trial = new Trial(plan, stillFails, options.runsMax ?? 400)
   for (;;) {
     const before = trial.best
     await dropActions(trial)
@@ -51,18 +48,11 @@ class Trial {
   runs = 0
   readonly #stillFails: (plan: FaultPlan) => Promise<boolean>
   readonly #runsMax: number
-  readonly #onProgress: (plan: FaultPlan, runs: number) => void
 
-  constructor(
-    plan: FaultPlan,
-    stillFails: (plan: FaultPlan) => Promise<boolean>,
-    runsMax: number,
-    onProgress: (plan: FaultPlan, runs: number) => void,
-  ) {
+  constructor(plan: FaultPlan, stillFails: (plan: FaultPlan) => Promise<boolean>, runsMax: number) {
     this.best = plan
     this.#stillFails = stillFails
     this.#runsMax = runsMax
-    this.#onProgress = onProgress
   }
 
   get over(): boolean {
@@ -71,12 +61,11 @@ class Trial {
 
   /** Tries the best plan with these changes. Where it still fails, it becomes the best one. */
   async with(changes: Partial<FaultPlan>): Promise<boolean> {
-    if (this.over) return false
+    if (this.over || this.best.actions.length === 0) return false
     this.runs++
     const candidate = { ...this.best, ...changes }
     if (!(await this.#stillFails(candidate))) return false
     this.best = candidate
-    this.#onProgress(candidate, this.runs)
     return true
   }
 }

@@ -177,10 +177,9 @@ describe('shrinking', () => {
     expect(runs).toBeLessThan(120)
   })
 
-  test('a failure that needs no fault at all', async () => {
-    const { plan } = await shrink(big(), async () => true)
-    expect(plan.actions).toEqual([])
-    expect(plan.durationMs).toBeLessThan(1_000)
+  test('a failure that needs no fault at all is found by one run', async () => {
+    const { plan, runs } = await shrink(big(), async () => true)
+    expect([plan.actions, runs]).toEqual([[], 1])
   })
 
   test('nothing can be left out, and an end after so many runs', async () => {
