@@ -414,7 +414,8 @@ export class SimCluster extends World {
   }
 
   protected override onBug(process: SimProcess, error: unknown): void {
-    const what = error instanceof Error ? error.message : String(error)
+    // The line begins with the process, so the message need not name it again.
+    const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
     this.fail(kindOf(error), `${process.name}: ${what}`, error instanceof Error ? callsOf(error) : '')
   }
 

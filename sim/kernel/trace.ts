@@ -24,6 +24,11 @@ export class Trace {
     this.#reader?.(atUs, who, details === undefined ? what : `${what} ${details()}`)
   }
 
+  /** Tells the reader a consequence of an event. It does not count in the hash. */
+  remark(atUs: number, who: string, words: () => string): void {
+    this.#reader?.(atUs, who, words())
+  }
+
   /** Tells the reader one last line. What happens later still counts in the hash. */
   endWith(atUs: number, who: string, text: string): void {
     this.#reader?.(atUs, who, text)

@@ -5,15 +5,10 @@ import { INVARIANTS, type InvariantName, InvariantViolation } from '../../protoc
  * it.
  */
 export class Violation extends InvariantViolation {
-  /** The process that broke it, with the chain where that matters. */
-  readonly who: string
-  readonly words: string
-
+  /** @param who - the process that broke it, with the chain where that matters. */
   constructor(invariant: InvariantName, who: string, words: string) {
     super(invariant, `${INVARIANTS[invariant]}: ${who}: ${words}`)
     this.name = 'Violation'
-    this.who = who
-    this.words = words
   }
 }
 

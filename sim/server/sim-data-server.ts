@@ -267,6 +267,7 @@ export class SimDataServer {
       },
     })
     this.#server = server
+    traceLeases(server, process)
     server.listen(this.#carrier(transport), null)
     this.#membership = new SimMembership(place, {
       server,
@@ -457,6 +458,18 @@ const askedOf = (chain: ChainId, asker: string, { epoch, query }: VersionQuery |
 /** Time in which the session can be closed where a coordinator listens. */
 const STOP_MS = 200
 const NOTHING = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const
+
+/** Gives each new or renewed lease of this life a line in the trace. */
+function traceLeases(server: DataServer, process: SimProcess): void {
+  const { trace, scheduler } = process.kernel
+  const renew = server.renewLease.bind(server)
+  server.renewLease = (untilMs) => {
+    const words = () =>
+      `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
+    trace.remark(scheduler.nowUs, process.name, words)
+    renew(untilMs)
+  }
+}
 
 function wordsOf(batch: Batch): string {
   if (batch.type === 'chain')

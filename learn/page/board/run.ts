@@ -299,7 +299,7 @@ export class Run {
 
   #onFailure({ what, kind }: SimulationFailure): void {
     const [who = '', invariant = '', ...said] = what.split(': ')
-    const text = kind === 'invariant' && said.length > 0 ? said.join(': ') : what
+    const text = kind === 'invariant' && said.length > 0 ? [who, ...said].join(': ') : what
     const name = kind === 'invariant' ? invariant : null
     this.violations = [...this.violations, { atMs: this.atMs, invariant: name, text }].slice(
       0,
