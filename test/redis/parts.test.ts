@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { decodeClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
+import type { ClientState } from '../../runtime/doors/redis/client-state.ts'
 import type { HeadOperation } from '../../runtime/doors/redis/command.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import { addDecimals, toInt64 } from '../../runtime/doors/redis/numbers.ts'
 import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
 import { Args, RequestReader, splitLine } from '../../runtime/doors/redis/request-reader.ts'
-import type { DoorServices } from '../../runtime/doors/redis/session.ts'
-import { WriteQueue, WritesOnWay } from '../../runtime/doors/redis/write-queue.ts'
+import { type QueueDoor, WriteQueue, WritesOnWay } from '../../runtime/doors/redis/write-queue.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
 const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
@@ -113,7 +113,7 @@ test('a program travels in a message with others, and is then encoded', () => {
 
 test('however many connections a user has, his writes leave room for those of others', () => {
   // Nothing is ever answered.
-  const door = { store: { write: () => {} }, writesOnWay: new WritesOnWay() } as unknown as DoorServices
+  const door = { store: { write: () => {} }, writesOnWay: new WritesOnWay() } as unknown as QueueDoor
   const command = { type: 'delete', key: asKey('k'), condition: null } as const
   const operation: HeadOperation = { command, show: () => true }
   const [chain, args] = [asChainId('c0'), Args.of(['DEL', 'k'])]
@@ -121,12 +121,7 @@ test('however many connections a user has, his writes leave room for those of ot
     const user = { name, member: false, grants: [] }
     let count = 0
     for (let i = 0; i < connections; i++) {
-      const queue = new WriteQueue(
-        door,
-        () => user,
-        () => {},
-        () => {},
-      )
+      const queue = new WriteQueue(door, { principal: user } as unknown as ClientState, () => {})
       for (; queue.takes(chain, operation); count++)
         queue.add(commandOf(args), args, operation, { chain, key: command.key })
     }

@@ -229,7 +229,7 @@ describe('pipelines', () => {
     for (let i = 0; i < 500; i++) greedy.send(encodeRequest(['GET', 'big']))
     for (let i = 0; i < 50; i++) expect(await other.ask('STRLEN', 'big')).toBe(':1048576\r\n')
     const [first] = solo.door.sessions
-    expect(first?.outputBytes).toBeLessThan(20 * 1024 * 1024)
+    expect(first?.heldBytes).toBeLessThan(20 * 1024 * 1024)
     greedy.close()
     other.close()
   })

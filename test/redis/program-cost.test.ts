@@ -3,12 +3,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import type { Command } from '../../runtime/doors/redis/command.ts'
 import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
 import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import type { SessionCommand } from '../../runtime/doors/redis/session.ts'
 import { LIMITS } from '../../runtime/doors/redis/settings.ts'
 import { Space } from '../../runtime/doors/redis/space.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
@@ -187,7 +187,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
 test('the replies that the door itself makes for a transaction have a bound', async () => {
   const long = 'v'.repeat(LIMITS.outputBytesMax)
   // COMMAND has some 20 KB, which would need thousands of requests and some seconds here.
-  vi.spyOn(COMMANDS.get('ping') as Required<Command>, 'now').mockImplementation((_, __, reply) =>
+  vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'now').mockImplementation((_, __, reply) =>
     reply.text(long),
   )
   try {

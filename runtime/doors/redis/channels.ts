@@ -7,17 +7,15 @@
 import { ANYBODY, ownerOf } from '../../../protocol/access.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
+import { type ClientState, KINDS, type Kind } from './client-state.ts'
 import { matchesGlob, PATTERN_BYTES_MAX } from './glob.ts'
 import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
-import type { Session, Subscriptions } from './session.ts'
-
-/** The three kinds, as `Subscriptions` names them. */
-export type Kind = keyof Subscriptions
 
 /** The bytes of a message before its texts: its kind, and the length of the channel's name. */
 const HEAD_BYTES = 5
-const KINDS = ['channels', 'shardChannels'] as const
+/** The kinds of channels to which a message can be published, by their number in a message. */
+const PUBLISHED = ['channels', 'shardChannels'] as const
 const EVENTS = '__key'
 
 /** The longest key, with room for `__keyspace@0__:` before it. */
@@ -36,13 +34,13 @@ const isOfEvents = (kind: Kind, name: string): boolean =>
 
 export class Channels {
   readonly #tellOthers: (body: Uint8Array) => void
-  readonly #subscribers: Readonly<Record<Kind, Map<string, Set<Session>>>> = {
+  readonly #subscribers: Readonly<Record<Kind, Map<string, Set<ClientState>>>> = {
     channels: new Map(),
     patterns: new Map(),
     shardChannels: new Map(),
   }
-  /** The user for whom the subscriptions of a session count: the one who made the first of them. */
-  readonly #owners = new Map<Session, string>()
+  /** The user for whom the subscriptions of a client count: the one who made the first of them. */
+  readonly #owners = new Map<ClientState, string>()
   readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
   readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
@@ -55,38 +53,38 @@ export class Channels {
   }
 
   /** @throws {ReplyError} the name is too long, or the user has too many subscriptions. */
-  subscribe(session: Session, kind: Kind, name: string): void {
-    const names = session.subscriptions[kind]
+  subscribe(client: ClientState, kind: Kind, name: string): void {
+    const names = client.subscriptions[kind]
     if (names.has(name)) return
     checkName(kind, name)
-    const owner = this.#owners.get(session) ?? ownerOf(session.principal ?? ANYBODY)
+    const owner = this.#owners.get(client) ?? ownerOf(client.principal ?? ANYBODY)
     if (!this.#sharesOf(kind).take(owner, name.length + PLACE_BYTES))
       throw new ReplyError('ERR too many subscriptions of this user at this server')
-    this.#owners.set(session, owner)
+    this.#owners.set(client, owner)
     names.add(name)
     const map = this.#subscribers[kind]
-    const sessions = map.get(name)
-    if (sessions !== undefined) return void sessions.add(session)
-    map.set(name, new Set([session]))
+    const clients = map.get(name)
+    if (clients !== undefined) return void clients.add(client)
+    map.set(name, new Set([client]))
     if (!isOfEvents(kind, name)) return
     this.#eventNames++
     this.onEventsWanted()
   }
 
-  unsubscribe(session: Session, kind: Kind, name: string): void {
-    if (!session.subscriptions[kind].delete(name)) return
-    this.#sharesOf(kind).leave(this.#owners.get(session) ?? '', name.length + PLACE_BYTES)
-    const sessions = this.#subscribers[kind].get(name)
-    sessions?.delete(session)
-    if (sessions?.size !== 0) return
+  unsubscribe(client: ClientState, kind: Kind, name: string): void {
+    if (!client.subscriptions[kind].delete(name)) return
+    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + PLACE_BYTES)
+    const clients = this.#subscribers[kind].get(name)
+    clients?.delete(client)
+    if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
     if (isOfEvents(kind, name)) this.#eventNames--
   }
 
-  forget(session: Session): void {
-    for (const kind of ['channels', 'patterns', 'shardChannels'] as const)
-      for (const name of session.subscriptions[kind]) this.unsubscribe(session, kind, name)
-    this.#owners.delete(session)
+  forget(client: ClientState): void {
+    for (const kind of KINDS)
+      for (const name of client.subscriptions[kind]) this.unsubscribe(client, kind, name)
+    this.#owners.delete(client)
   }
 
   #sharesOf(kind: Kind): UserShares {
@@ -106,7 +104,7 @@ export class Channels {
 
   /** Handles a message from another server. @returns the number of subscribers here. */
   onTold(body: Uint8Array): number {
-    const kind = KINDS[body[0] ?? -1]
+    const kind = PUBLISHED[body[0] ?? -1]
     if (kind === undefined || body.length < HEAD_BYTES) return 0
     const length = new DataView(body.buffer, body.byteOffset).getUint32(1)
     const name = Buffer.from(
@@ -121,15 +119,15 @@ export class Channels {
   tell(kind: 'channels' | 'shardChannels', channel: string, message: Uint8Array): number {
     let count = 0
     const word = kind === 'channels' ? 'message' : 'smessage'
-    for (const session of this.#subscribers[kind].get(channel) ?? []) {
-      session.say((reply) => sayMessage(reply, [word, channel], message))
+    for (const client of this.#subscribers[kind].get(channel) ?? []) {
+      client.say((reply) => sayMessage(reply, [word, channel], message))
       count++
     }
     if (kind === 'shardChannels') return count
-    for (const [pattern, sessions] of this.#subscribers.patterns) {
+    for (const [pattern, clients] of this.#subscribers.patterns) {
       if (!matchesGlob(pattern, channel)) continue
-      for (const session of sessions) {
-        session.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], message))
+      for (const client of clients) {
+        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], message))
         count++
       }
     }
@@ -153,7 +151,7 @@ export function messageBytes(
 ): Uint8Array {
   checkName(kind, channel)
   const body = new Uint8Array(HEAD_BYTES + channel.length + message.length)
-  body[0] = KINDS.indexOf(kind)
+  body[0] = PUBLISHED.indexOf(kind)
   new DataView(body.buffer).setUint32(1, channel.length)
   for (let i = 0; i < channel.length; i++) body[HEAD_BYTES + i] = channel.charCodeAt(i)
   body.set(message, HEAD_BYTES + channel.length)

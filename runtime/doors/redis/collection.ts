@@ -5,12 +5,13 @@ import {
   PLACE_BYTES,
   partsOf,
   type Root,
+  rootOf,
 } from '../../../protocol/collections.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { isCompact } from './encodings.ts'
 import { mixed } from './numbers.ts'
-import { ReplyError } from './reply-error.ts'
+import { ReplyError, WRONG_TYPE } from './reply-error.ts'
 import type { Space } from './space.ts'
 
 /** A part as commands see it. */
@@ -187,6 +188,19 @@ export class Collection {
     return asKey(this.#prefix + kind + id)
   }
 }
+
+/** Opens the collection of a key; null if there is none. @throws {ReplyError} the key holds another type. */
+export function collectionAt(space: Space, key: Key, ...types: readonly CollectionType[]): Collection | null {
+  const found = space.item(key)
+  if (found === null) return null
+  const root = rootOf(found.value)
+  if (root === null || !types.includes(root.type)) throw new ReplyError(WRONG_TYPE)
+  return new Collection(space, key, root)
+}
+
+/** Opens the collection of a key, or begins a new one. @throws {ReplyError} the key holds another type. */
+export const openCollection = (space: Space, key: Key, type: CollectionType): Collection =>
+  collectionAt(space, key, type) ?? new Collection(space, key, { type, born: space.seq, counts: [0, 0] })
 
 const placeText = (place: number): string => numberText(place).slice(-PLACE_BYTES)
 const idOf = (name: string): string => placeText(placeOf(name)) + name

@@ -4,7 +4,6 @@ import { asKey, type Key } from '../../../protocol/ids.ts'
 import { ReplyError, wrongArity } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
-import type { Session } from './session.ts'
 import type { Space } from './space.ts'
 
 type Flag =
@@ -37,9 +36,10 @@ export interface HeadOperation {
   succeeded?(result: WriteResult): boolean
 }
 
-/** Writes the reply of an asynchronous command that has ended. */
-export type Answer = (reply: ReplyWriter) => void
+/** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
+export type Run = (space: Space, args: Args, reply: ReplyWriter, time: Time) => void
 
+/** A command as a replica knows it. `SessionCommand` adds what needs a connection. */
 export interface Command {
   readonly name: string
   /** Number of arguments, the name included; negative: at least so many. */
@@ -59,25 +59,21 @@ export interface Command {
    * snapshot. Null: these arguments need `run`. Throws `ReplyError`.
    */
   readonly head?: (args: Args, time: Time) => HeadOperation | null
-  /** Reads and changes a snapshot of the keys. It may run several times. Throws `ReplyError`. */
-  readonly run?: (space: Space, args: Args, reply: ReplyWriter, time: Time) => void
+  /** Carries the command out on a snapshot. It may run several times. */
+  readonly run?: Run
   /** Whether `run` may read more than the values of its keys, so that a replica has to run it. */
   readonly isProgram?: boolean
   /** Turns a request that only this server understands into one that all do. Null: it cannot. */
   readonly complete?: (args: Args) => Args | null
-  /** Carries out a command that concerns the connection or the server, not the keys. Throws `ReplyError`. */
-  readonly now?: (session: Session, args: Args, reply: ReplyWriter) => void
-  /** Does the same asynchronously. A command with both uses this one if the door answers for all chains. */
-  readonly task?: (session: Session, args: Args) => Promise<Answer>
 }
 
-export const isTask = (
-  command: Command,
-  { proxies }: Pick<Session['door'], 'proxies'>,
-): command is Command & Required<Pick<Command, 'task'>> =>
-  command.task !== undefined && (command.now === undefined || proxies)
+/** A command with its arguments. */
+export interface Request<Known extends Command = Command> {
+  readonly command: Known
+  readonly args: Args
+}
 
-export const isWrite = (command: Command): boolean => command.flags.includes('write')
+export const isWrite = ({ flags }: Pick<Command, 'flags'>): boolean => flags.includes('write')
 
 export const takes = ({ arity }: Pick<Command, 'arity'>, args: Args): boolean =>
   arity > 0 ? args.count === arity : args.count >= -arity

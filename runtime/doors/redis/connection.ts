@@ -7,49 +7,55 @@ import type { Socket } from 'node:net'
 import type { Principal } from '../../../protocol/access.ts'
 import { remoteText } from '../../../protocol/address.ts'
 import type { Key, Seq } from '../../../protocol/ids.ts'
+import type { HeldBytes } from '../../../transport/held-bytes.ts'
 import { tlsSpeakerIn } from '../../../transport/tls-mistakes.ts'
-import { type Answer, type Command, isTask, isWrite, keysOf } from './command.ts'
+import { ClientState } from './client-state.ts'
+import { type Command, isWrite, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
-import type { Door } from './door.ts'
 import { MultiState } from './multi-state.ts'
-import { asOperation, runTogether, runWithoutKeys, showReply } from './program.ts'
+import { asOperation, runTogether, runWithoutKeys } from './program.ts'
 import { ReadRuns } from './read-runs.ts'
-import { commandOf, refuseWhileSubscribed } from './registry.ts'
+import { commandOf } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
-import type { Session, Subscriptions } from './session.ts'
+import { type Answer, isTask, refuseWhileSubscribed, type Session, type SessionCommand } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Slice } from './slice.ts'
-import { isTracked, type TrackingMode } from './tracking.ts'
-import { type FallenBack, WriteQueue } from './write-queue.ts'
+import type { Strangers } from './strangers.ts'
+import { isTracked } from './tracking.ts'
+import { type FallenBack, type QueueDoor, WriteQueue } from './write-queue.ts'
 
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
-export class Connection implements Session {
+/** What a connection needs of its door, besides what commands may use. */
+export interface Host extends QueueDoor {
+  /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
+  readonly reply: ReplyWriter
+  readonly strangers: Strangers
+  /** Counts the replies that clients have not read yet. */
+  readonly unread: HeldBytes
+  /** Bytes that have arrived in all connections and wait to be handled. */
+  inputBytes: number
+  admit(connection: Connection, command: Command, args: Args): void
+  takePlace(connection: Connection, principal: Principal | null): boolean
+  wake(connection: Connection): void
+  onClosed(connection: Connection): void
+  onProtocolError(remote: string, reason: string): void
+  onBug(error: unknown): void
+}
+
+export class Connection extends ClientState implements Session {
   readonly id: number
-  readonly door: Door
+  readonly door: Host
   readonly remote: string
   readonly local: string
   readonly follows: boolean
   readonly openedMs = performance.now()
-  readonly subscriptions: Subscriptions = {
-    channels: new Set(),
-    patterns: new Set(),
-    shardChannels: new Set(),
-  }
-  name = ''
-  library = ''
-  libraryVersion = ''
-  protocol: 2 | 3 = 2
-  readOnly = false
-  tracking: TrackingMode | null = null
-  caching: 'yes' | 'no' | null = null
-  area = areaOf(0)
   lastCommand = 'NULL'
   lastActiveMs = performance.now()
-  readonly multi = new MultiState()
+  readonly multi = new MultiState<SessionCommand>()
   readonly #socket: Socket
   #principal: Principal | null
   readonly #reader = new RequestReader(LIMITS)
@@ -71,7 +77,8 @@ export class Connection implements Session {
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
-  constructor(door: Door, socket: Socket, { id, follows }: { id: number; follows: boolean }) {
+  constructor(door: Host, socket: Socket, { id, follows }: { id: number; follows: boolean }) {
+    super()
     this.door = door
     this.id = id
     this.follows = follows
@@ -81,12 +88,7 @@ export class Connection implements Session {
       if (!this.#working) door.wake(this)
     }
     this.#reads = new ReadRuns(this, answered, this.#slice)
-    this.#writes = new WriteQueue(
-      door,
-      () => (this.principal?.member === false ? this.principal : null),
-      answered,
-      (command, seq) => door.tracking.wrote(this, command, seq),
-    )
+    this.#writes = new WriteQueue(door, this, answered)
     this.remote = remoteText(socket)
     this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
     socket.setNoDelay(true)
@@ -124,27 +126,14 @@ export class Connection implements Session {
     else this.door.strangers.forget(this)
   }
 
-  get queuedCount(): number {
-    return this.multi.queuedCount
-  }
-
-  get watchedCount(): number {
-    return this.multi.watched.size
-  }
-
   get inputBytes(): number {
     return this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes
-  }
-
-  get outputBytes(): number {
-    return this.#socket.writableLength
   }
 
   get closed(): boolean {
     return this.#closed
   }
 
-  /** Bytes of replies that the client has not read; the door adds up those of all connections. */
   get heldBytes(): number {
     return this.#socket.writableLength
   }
@@ -306,8 +295,7 @@ export class Connection implements Session {
       this.door.admit(this, command, args)
       atOnce = MultiState.isAtOnce(command)
       refuseWhileSubscribed(this, command, args)
-      if (this.multi.isOpen && !atOnce)
-        return this.#isIdle && this.multi.queue(this, { command, args: args.keep() }, reply)
+      if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.now !== undefined || command.task !== undefined
           ? this.#alone(command, args, reply)
@@ -337,7 +325,17 @@ export class Connection implements Session {
     return true
   }
 
-  #alone(command: Command, args: Args, reply: ReplyWriter): boolean {
+  /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
+  #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
+    if (isTask(command, this.door)) throw new ReplyError('ERR Command not allowed inside a transaction')
+    const keys = keysOf(command, args)
+    if (keys.length > 0) this.door.routeFor(this, command, keys)
+    this.multi.queue({ command, args: args.keep() })
+    reply.simple('QUEUED')
+    return true
+  }
+
+  #alone(command: SessionCommand, args: Args, reply: ReplyWriter): boolean {
     if (!this.#isIdle) return false
     if (isTask(command, this.door)) {
       this.#start(command.task(this, args.keep()))
@@ -376,7 +374,7 @@ export class Connection implements Session {
     if (keys.length > 0)
       return isWrite(command) ? this.#write(command, args, keys) : this.#read(command, args, keys)
     if (!this.#isIdle) return false
-    for (const made of runWithoutKeys([{ command, args }], this)) showReply(made, reply)
+    for (const made of runWithoutKeys([{ command, args }], this)) reply.relay(made)
     return true
   }
 
@@ -421,7 +419,7 @@ export class Connection implements Session {
   /** Runs a command by itself, as a program. */
   async #asProgram({ command, args, chain }: FallenBack): Promise<Answer> {
     const [made] = (await runTogether(this, chain, [{ command, args }])) ?? []
-    return (reply) => this.door.answer(reply, () => made && showReply(made, reply))
+    return (reply) => this.door.answer(reply, () => reply.relay(made))
   }
 
   #flush(reply: ReplyWriter): void {

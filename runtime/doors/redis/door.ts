@@ -17,7 +17,7 @@ import type { NodeTls } from '../../security/tls.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
 import { Channels } from './channels.ts'
 import { type Command, isWrite } from './command.ts'
-import { Connection } from './connection.ts'
+import { Connection, type Host } from './connection.ts'
 import { Cursors } from './cursors.ts'
 import { DATABASES } from './databases.ts'
 import { failureText } from './failures.ts'
@@ -25,11 +25,11 @@ import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
 import { type LibraryKeeper, OwnLibraries } from './libraries.ts'
 import { mayStaySubscribed, refusalOf } from './permissions.ts'
-import { publishAfter } from './program.ts'
+import { publishAfter, runTransaction } from './program.ts'
+import { COMMANDS } from './registry.ts'
 import { ReplyError, ReplyTooLong } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
-import type { DoorServices } from './session.ts'
 import { LIMITS, type Settings, settingsOf } from './settings.ts'
 import { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
@@ -74,7 +74,7 @@ export interface RedisDoorOptions {
   readonly onBug: (error: unknown) => void
 }
 
-export class Door implements DoorServices {
+export class Door implements Host {
   readonly store: RedisStore
   readonly topology: Topology
   readonly access: Access
@@ -82,9 +82,9 @@ export class Door implements DoorServices {
   readonly writesOnWay = new WritesOnWay()
   readonly version: string
   readonly proxies: boolean
-  /** Shared by all connections: the replies of one are sent before those of the next are written. */
+  readonly commands = COMMANDS
+  readonly runTransaction = runTransaction
   readonly reply = new ReplyWriter()
-  /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes = 0
   readonly onBug: (error: unknown) => void
   /** There are no users, so every request is allowed without a check. */
@@ -94,7 +94,6 @@ export class Door implements DoorServices {
   readonly libraries: LibraryKeeper
   readonly events: KeyspaceEvents
   readonly tracking: Tracking
-  /** Replies that clients have not read yet. */
   readonly unread: HeldBytes
   readonly strangers: Strangers
   readonly heldReplies: HeldReplies
@@ -281,12 +280,16 @@ export class Door implements DoorServices {
    *
    * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
    */
-  routeFor(connection: { readonly readOnly: boolean }, command: Command, keys: readonly Key[]): Route {
+  routeFor(
+    client: { readonly readOnly: boolean },
+    command: Pick<Command, 'flags'>,
+    keys: readonly Key[],
+  ): Route {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isHead || this.proxies) return route
     // A server that leads another chain is a master to its clients, who therefore never say READONLY to it.
-    const mayRead = route.isReader && !isWrite(command) && (connection.readOnly || topology.leadsAny)
+    const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
     if (mayRead) return route
     this.statistics.redirections++
     throw new ReplyError(topology.redirection(keys[0] as Key))

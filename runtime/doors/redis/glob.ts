@@ -1,4 +1,6 @@
 /** Patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a literal character. */
+import { ReplyError } from './reply-error.ts'
+import type { Args } from './request-reader.ts'
 
 /** Longest pattern that a client may send. */
 export const PATTERN_BYTES_MAX = 1024
@@ -119,4 +121,10 @@ function matchClass(pattern: string, start: number, code: number): number {
 export function prefixOf(pattern: string): string {
   const special = pattern.search(/[*?[\\]/)
   return special < 0 ? pattern : pattern.slice(0, special)
+}
+
+/** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
+export function patternAt(args: Args, index: number): string {
+  if (args.length(index) <= PATTERN_BYTES_MAX) return args.text(index)
+  throw new ReplyError(`ERR the pattern has more than ${PATTERN_BYTES_MAX} bytes`)
 }

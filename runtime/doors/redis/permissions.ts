@@ -1,10 +1,10 @@
 /** Permissions at this door: roles over prefixes of keys, with the error messages of Redis's access lists. */
 import { isAdmin, mayOver, type Principal, type Role } from '../../../protocol/access.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
+import { type ClientState, KINDS, type Kind } from './client-state.ts'
 import { type Command, fullName, keysOf } from './command.ts'
 import { prefixOf } from './glob.ts'
 import type { Args } from './request-reader.ts'
-import type { Session, Subscriptions } from './session.ts'
 
 /** Why a command is not allowed. */
 interface Refusal {
@@ -76,13 +76,13 @@ function refusalOfChannels(principal: Principal, command: Command, args: Args): 
   const { name } = command
   if (name === 'publish' || name === 'spublish')
     return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
-  const kind = KINDS[name]
+  const kind = KIND_OF[name]
   if (kind === undefined) return null
   const refused = args.texts(1).find((channel) => !mayHear(principal, kind, channel))
   return refused === undefined ? null : refusedChannel(refused)
 }
 
-const KINDS: Readonly<Record<string, keyof Subscriptions>> = {
+const KIND_OF: Readonly<Record<string, Kind>> = {
   subscribe: 'channels',
   psubscribe: 'patterns',
   ssubscribe: 'shardChannels',
@@ -96,7 +96,7 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
     channel.startsWith(EVENTS) || channel === INVALIDATIONS ? EVERYTHING : asKey(channel),
   )
 
-export function mayHear(principal: Principal, kind: keyof Subscriptions, channel: string): boolean {
+export function mayHear(principal: Principal, kind: Kind, channel: string): boolean {
   // Each client only hears there of keys that it may read.
   if (kind === 'channels' && channel === INVALIDATIONS) return true
   const begins = kind === 'patterns' ? prefixOf(channel) : channel
@@ -110,13 +110,10 @@ function areaOfEvents(begins: string, isPattern: boolean): Key | null {
   return mayBeOne ? EVERYTHING : null
 }
 
-/** Whether a user may keep the subscriptions of a session. */
-export function mayStaySubscribed(
-  principal: Principal,
-  { subscriptions }: Pick<Session, 'subscriptions'>,
-): boolean {
+/** Whether a user may keep the subscriptions of a client. */
+export function mayStaySubscribed(principal: Principal, { subscriptions }: ClientState): boolean {
   if (isAdmin(principal)) return true
-  for (const kind of ['channels', 'patterns', 'shardChannels'] as const)
+  for (const kind of KINDS)
     for (const channel of subscriptions[kind]) if (!mayHear(principal, kind, channel)) return false
   return true
 }

@@ -23,21 +23,16 @@ import {
   type Watched,
   withMessages,
 } from '../../../protocol/programs.ts'
-import { type Command, type HeadOperation, isWrite, keyAt, keysOf, type Time } from './command.ts'
+import { type HeadOperation, isWrite, keysOf, type Request } from './command.ts'
 import { areaOf, DATABASES } from './databases.ts'
 import { commandOf } from './registry.ts'
-import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
-import { ReplyWriter } from './reply-writer.ts'
+import { ReplyError } from './reply-error.ts'
+import { type Replies, ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
+import { runCommand } from './run-command.ts'
 import type { DoorServices, Session } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
-
-/** A command with its arguments. */
-export interface Request {
-  readonly command: Command
-  readonly args: Args
-}
 
 /** The parts of a session that decide about the replies. */
 type Asker = Pick<Session, 'protocol' | 'principal'>
@@ -185,50 +180,13 @@ function runRequests(
   replies.protocol = protocol
   const ends: number[] = []
   for (const request of requests) {
-    answer(space, request, replies)
+    runCommand(space, request, replies)
     ends.push(replies.length)
   }
   return {
     writes: space.mutations,
     reply: withMessages(encodeReplies(replies.written, ends), space.messages),
   }
-}
-
-/**
- * Runs one command and writes its reply, which may be an error. Then the command has changed nothing, and the
- * next ones still run.
- *
- * @throws {ProgramStopped} the whole program ends without a trace.
- */
-export function answer(space: Space, request: Request, reply: ReplyWriter): void {
-  const begun = reply.length
-  try {
-    runOn(space, request, reply)
-    space.keep()
-  } catch (error) {
-    if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
-    space.undo()
-    reply.rewind(begun)
-    reply.error(error.message)
-  }
-}
-
-/** Arguments that are read in the time that it takes to find an item. */
-const ARGUMENTS_PER_LOOKUP = 4
-
-function runOn(space: Space, { command, args }: Request, reply: ReplyWriter): void {
-  space.spend(args.count / ARGUMENTS_PER_LOOKUP)
-  space.spendBytes(args.byteLength)
-  const time: Time = { wallMs: space.wallMs }
-  const operation = command.head?.(args, time) ?? null
-  const result = operation === null ? null : space.apply(operation.command)
-  if (result?.type === 'refused' && result.code === 'WRONG_TYPE') throw new ReplyError(WRONG_TYPE)
-  if (result !== null && operation?.succeeded?.(result) !== false) operation?.show(result, reply)
-  else if (command.run !== undefined) command.run(space, args, reply, time)
-  else if (command.show !== undefined) {
-    const key = keyAt(args, 1)
-    command.show(command.group === 'string' ? space.get(key) : space.item(key), reply, time)
-  } else throw new ReplyError('ERR Command not allowed inside a transaction')
 }
 
 /** @throws {ReplyError} the store has refused the program. */
@@ -242,26 +200,16 @@ function answerOf(result: WriteResult | ReadResult): ProgramAnswer {
  *
  * @throws {ReplyError} the program as a whole was refused.
  */
-function repliesIn(answer: ProgramAnswer): readonly Uint8Array[] | null {
+function repliesIn(answer: ProgramAnswer): Replies | null {
   if (answer.type === 'refused') throw new ReplyError(Buffer.from(answer.reason).toString('latin1'))
   return answer.type === 'changed' ? null : answer.replies
 }
 
-const NOTHING = new Uint8Array(0)
-
 /** Makes a write of a command that the chain does not know. */
 export const asOperation = (request: Request, asker: Asker): HeadOperation => ({
   command: new Program([{ ...request, args: request.args.keep() }], asker),
-  show: (result, reply) => showReply(repliesIn(answerOf(result))?.[0] ?? NOTHING, reply),
+  show: (result, reply) => reply.relay(repliesIn(answerOf(result))?.[0]),
 })
-
-/** Writes a reply that a program has made. @throws {ReplyError} it is an error, which the caller counts. */
-export function showReply(made: Uint8Array, reply: ReplyWriter): void {
-  if (made[0] === MINUS) throw new ReplyError(Buffer.from(made.subarray(1, -2)).toString('latin1'))
-  reply.raw(made)
-}
-
-const MINUS = 45
 
 /**
  * Runs requests in one piece: at the head if one of them writes, otherwise at any replica.
@@ -274,11 +222,21 @@ export async function runTogether(
   chain: ChainId,
   requests: readonly Request[],
   watched?: Watched,
-): Promise<readonly Uint8Array[] | null> {
+): Promise<Replies | null> {
   const { door } = session
   const program = new Program(requests, session, watched)
   const writes = requests.some(({ command }) => isWrite(command))
   return repliesIn(answerOf(await (writes ? door.write(chain, program) : door.read(chain, program))))
+}
+
+/** Finds the chain of a transaction and runs it there. Returns and throws as `runTogether` does. */
+export async function runTransaction(session: Session, requests: readonly Request[], watched: Watched) {
+  const keys = [...keysOfAll(requests), ...watched.keys()]
+  if (keys.length === 0) return runWithoutKeys(requests, session)
+  // A server that can carry out a write can also answer the reads.
+  const write = requests.find(({ command }) => isWrite(command))
+  const { chain } = session.door.routeFor(session, write?.command ?? { flags: [] }, keys)
+  return runTogether(session, chain, requests, watched)
 }
 
 /** Sends what a write has published, now that it has committed. */
@@ -292,7 +250,7 @@ export function publishAfter(
 }
 
 /** Returns the replies to so many requests that only read; null if they are too long together. */
-export function repliesOfRead(result: ReadResult, count: number): readonly Uint8Array[] | null {
+export function repliesOfRead(result: ReadResult, count: number): Replies | null {
   const answer = programAnswerOf(result)
   if (answer.type === 'replies') return answer.replies
   if (count > 1 || answer.type === 'changed') return null
@@ -300,7 +258,7 @@ export function repliesOfRead(result: ReadResult, count: number): readonly Uint8
 }
 
 /** Runs requests that name no key, such as a script that only calculates. */
-export function runWithoutKeys(requests: readonly Request[], session: Session): readonly Uint8Array[] {
+export function runWithoutKeys(requests: readonly Request[], session: Session): Replies {
   const { door } = session
   const state = { newest: () => null, newestFrom: () => [], seq: NO_SEQ, wallMs: asMillis(door.wallMs()) }
   const { reply } = runProgram(new Program(requests, session), state)

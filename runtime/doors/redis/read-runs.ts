@@ -5,7 +5,7 @@ import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
 import type { Command } from './command.ts'
 import { failureText } from './failures.ts'
 import type { Holding } from './held-replies.ts'
-import { Program, repliesOfRead, showReply } from './program.ts'
+import { Program, repliesOfRead } from './program.ts'
 import { WRONG_TYPE } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
@@ -166,7 +166,7 @@ export class ReadRuns {
       made === null || (result.type === 'failure' && APART.has(result.code) && run.items.length > 1)
     for (const item of isApart ? [] : run.items.slice(run.shown)) {
       const at = run.shownKeys
-      if (made) this.#door.answer(reply, () => showReply(made[run.shown] as Uint8Array, reply))
+      if (made) this.#door.answer(reply, () => reply.relay(made[run.shown]))
       else if (result.type === 'values') this.#showItem(item, run.keys, result.values, at, reply)
       else if (result.type === 'failure')
         this.#door.refuse(reply, failureText(result, run.keys[at] ?? null, this.#door.topology))

@@ -1,6 +1,5 @@
-/** All commands by name. */
-
-import { type Command, checkArity, fullName } from './command.ts'
+/** All commands by name. No command imports this list: scripts get `findCommand`, others ask the door. */
+import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
 import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
 import { BIT_COMMANDS } from './commands/bits.ts'
@@ -16,7 +15,7 @@ import { KEY_COMMANDS } from './commands/keys.ts'
 import { LCS_COMMANDS } from './commands/lcs.ts'
 import { LIST_COMMANDS } from './commands/lists.ts'
 import { SCAN_COMMANDS } from './commands/scanning.ts'
-import { SCRIPT_COMMANDS } from './commands/scripts.ts'
+import { scriptCommands } from './commands/scripts.ts'
 import { SERVER_COMMANDS } from './commands/server.ts'
 import { SET_ALGEBRA_COMMANDS } from './commands/set-algebra.ts'
 import { SET_COMMANDS } from './commands/sets.ts'
@@ -26,9 +25,9 @@ import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
-import { isSubscribed, type Session } from './session.ts'
+import type { SessionCommand } from './session.ts'
 
-export const COMMANDS: ReadonlyMap<string, Command> = new Map(
+export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
   [
     ...STRING_COMMANDS,
     ...COUNTER_COMMANDS,
@@ -45,7 +44,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
     ...LCS_COMMANDS,
     ...SCAN_COMMANDS,
     ...TRANSACTION_COMMANDS,
-    ...SCRIPT_COMMANDS,
+    ...scriptCommands(findCommand),
     ...FUNCTION_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...CHANNEL_COMMANDS,
@@ -57,7 +56,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
 )
 
 /** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
-const byHash = new Map<number, Command>()
+const byHash = new Map<number, SessionCommand>()
 const LOWER = 0x20
 
 const hashOf = (byte: (i: number) => number, length: number): number => {
@@ -77,7 +76,7 @@ const NAME_SHOWN = 128
 /**
  * Finds the command of a request. @throws {ReplyError} it is unknown, or has the wrong number of arguments.
  */
-export function commandOf(args: Args): Command {
+export function commandOf(args: Args): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknown(args))
   checkArity(command, args, command.name)
@@ -85,7 +84,7 @@ export function commandOf(args: Args): Command {
 }
 
 /** Finds the command that a request names, whatever arguments follow. */
-export function findCommand(args: Args): Command | null {
+export function findCommand(args: Args): SessionCommand | null {
   const { buffer } = args
   const start = args.starts[0] ?? 0
   const length = args.length(0)
@@ -114,13 +113,4 @@ function unknown(args: Args): string {
   for (let i = 1; i < args.count && shown.length < NAME_SHOWN; i++)
     shown += `'${shownText(args.text(i), NAME_SHOWN - shown.length)}' `
   return `ERR unknown command '${shownText(args.text(0), NAME_SHOWN)}', with args beginning with: ${shown}`
-}
-
-/** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
-export function refuseWhileSubscribed(session: Session, command: Command, args: Args): void {
-  if (session.protocol === 3 || !isSubscribed(session)) return
-  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
-  throw new ReplyError(
-    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
-  )
 }

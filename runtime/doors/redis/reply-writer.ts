@@ -1,13 +1,16 @@
 /** Writes replies in RESP2 or RESP3 into one buffer. */
-import { printNumber } from './numbers.ts'
-import { ReplyTooLong } from './reply-error.ts'
+import { printNumber, textOf } from './numbers.ts'
+import { ReplyError, ReplyTooLong } from './reply-error.ts'
 
 const FIRST_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
 const SHORT_BYTES = 64
-const [CR, LF, DOLLAR, COLON, STAR, ZERO] = [13, 10, 36, 58, 42, 48]
+const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS] = [13, 10, 36, 58, 42, 48, 45]
 
 type Field = string | number | readonly string[]
+
+/** The replies that a program has made, one for each of its requests. */
+export type Replies = readonly Uint8Array[]
 
 export class ReplyWriter {
   /** RESP version that the client has asked for. */
@@ -60,6 +63,12 @@ export class ReplyWriter {
     this.#room(bytes.length)
     this.#buffer.set(bytes, this.#length)
     this.#length += bytes.length
+  }
+
+  /** Writes a reply that a program has made. @throws {ReplyError} it is an error, which the caller counts. */
+  relay(made: Uint8Array | undefined): void {
+    if (made?.[0] === MINUS) throw new ReplyError(textOf(made.subarray(1, -2)))
+    if (made !== undefined) this.raw(made)
   }
 
   /** Writes text in which each character stands for one byte. */

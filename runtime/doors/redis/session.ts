@@ -3,52 +3,49 @@
 import type { Principal } from '../../../protocol/access.ts'
 import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { Watched } from '../../../protocol/programs.ts'
 import type { Access } from './access.ts'
 import type { Channels } from './channels.ts'
-import type { Command } from './command.ts'
+import type { ClientState } from './client-state.ts'
+import { type Command, fullName, type Request } from './command.ts'
 import type { Cursors } from './cursors.ts'
 import type { HeldReplies } from './held-replies.ts'
 import type { LibraryKeeper } from './libraries.ts'
 import type { MultiState } from './multi-state.ts'
-import type { ReplyWriter } from './reply-writer.ts'
+import { ReplyError } from './reply-error.ts'
+import type { Replies, ReplyWriter } from './reply-writer.ts'
+import type { Args } from './request-reader.ts'
 import type { Settings } from './settings.ts'
 import type { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
-import type { Tracking, TrackingMode } from './tracking.ts'
-import type { WritesOnWay } from './write-queue.ts'
+import type { Tracking } from './tracking.ts'
 
-export interface Session {
+/** Writes the reply of an asynchronous command that has ended. */
+export type Answer = (reply: ReplyWriter) => void
+
+/** Carries out a command that concerns the connection or the server, not the keys. Throws `ReplyError`. */
+export type Now = (session: Session, args: Args, reply: ReplyWriter) => void
+
+export interface SessionCommand extends Command {
+  readonly now?: Now
+  /** Carries the command out asynchronously. If it has `now`, too, only a door that is a proxy uses this. */
+  readonly task?: (session: Session, args: Args) => Promise<Answer>
+}
+
+export interface Session extends ClientState {
   readonly id: number
   readonly remote: string
   readonly local: string
   /** Whether the client uses the second port, where the server shows the chains that it follows. */
   readonly follows: boolean
   readonly openedMs: number
-  readonly closed: boolean
-  name: string
-  library: string
-  libraryVersion: string
-  /** RESP version. */
-  protocol: 2 | 3
-  /** The prefix of all keys in the selected database; empty for database 0. */
-  area: Key
-  /** Whether it has said READONLY. */
-  readOnly: boolean
-  principal: Principal | null
-  /** The choice of CLIENT TRACKING; null: the client caches nothing. */
-  tracking: TrackingMode | null
-  /** The choice of CLIENT CACHING for the next command. */
-  caching: 'yes' | 'no' | null
   readonly lastCommand: string
   readonly lastActiveMs: number
-  /** Commands that wait for EXEC; -1 outside of a transaction. */
-  readonly queuedCount: number
-  readonly watchedCount: number
   readonly inputBytes: number
-  readonly outputBytes: number
-  readonly multi: MultiState
-  readonly subscriptions: Subscriptions
+  /** Bytes of replies that the client has not read. */
+  readonly heldBytes: number
+  readonly multi: MultiState<SessionCommand>
   readonly door: DoorServices
   /** Switches replies on or off, as CLIENT REPLY asks for. */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void
@@ -58,14 +55,6 @@ export interface Session {
   end(): void
   /** Closes the connection at once. */
   kill(): void
-  /** Sends a message that is no reply, such as one of a channel. */
-  say(write: (reply: ReplyWriter) => void): void
-}
-
-export interface Subscriptions {
-  readonly channels: Set<string>
-  readonly patterns: Set<string>
-  readonly shardChannels: Set<string>
 }
 
 export interface DoorServices {
@@ -82,7 +71,7 @@ export interface DoorServices {
   readonly sessionCount: number
   /** Each user has cursors of their own: many scans of one do not end those of another. */
   cursorsOf(principal: Principal): Cursors
-  readonly writesOnWay: WritesOnWay
+  readonly commands: ReadonlyMap<string, SessionCommand>
   readonly channels: Channels
   readonly libraries: LibraryKeeper
   readonly heldReplies: HeldReplies
@@ -94,16 +83,34 @@ export interface DoorServices {
   /** Runs what writes one reply. If it throws a `ReplyError`, that is the whole reply. */
   answer(reply: ReplyWriter, write: () => void): void
   /** Finds the chain of these keys. @throws {ReplyError} another server has it, or none. */
-  routeFor(session: { readonly readOnly: boolean }, command: Command, keys: readonly Key[]): Route
-  /** @throws {ReplyError} with the text for the client. */
+  routeFor(
+    client: { readonly readOnly: boolean },
+    command: Pick<Command, 'flags'>,
+    keys: readonly Key[],
+  ): Route
+  /** Reads from a chain. @throws {ReplyError} the store has failed. */
   read(chain: ChainId, command: ReadCommand): Promise<ReadResult>
-  /** @throws {ReplyError} */
+  /** Writes to a chain. @throws {ReplyError} the store has failed. */
   write(chain: ChainId, command: WriteCommand): Promise<WriteResult>
+  /** Runs requests in one piece. @returns their replies; null if a watched key has changed. */
+  runTransaction(session: Session, requests: readonly Request[], watched: Watched): Promise<Replies | null>
 }
 
 /** Whether clients see this server as a replica. */
 export const isReplica = ({ door, follows }: Pick<Session, 'door' | 'follows'>): boolean =>
   !door.proxies && (follows || !door.topology.leadsAny)
 
-export const isSubscribed = ({ subscriptions }: Pick<Session, 'subscriptions'>): boolean =>
-  subscriptions.channels.size + subscriptions.patterns.size + subscriptions.shardChannels.size > 0
+export const isTask = (
+  command: SessionCommand,
+  { proxies }: DoorServices,
+): command is SessionCommand & Required<Pick<SessionCommand, 'task'>> =>
+  command.task !== undefined && (command.now === undefined || proxies)
+
+/** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
+export function refuseWhileSubscribed(session: Session, command: Command, args: Args): void {
+  if (session.protocol === 3 || !session.isSubscribed) return
+  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
+  throw new ReplyError(
+    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  )
+}

@@ -3,6 +3,9 @@ import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
+/** The version of Redis whose commands, replies and errors this door has. */
+export const REDIS_VERSION = '7.0.15'
+
 export const LIMITS = {
   connectionsMax: 10_000,
   /** One address cannot take all connections. */

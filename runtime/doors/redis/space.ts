@@ -2,18 +2,10 @@ import { evaluate } from '../../../chain/evaluate.ts'
 import { CHAIN_LIMITS } from '../../../chain/limits.ts'
 import { noProcedures, type ProcedureState } from '../../../chain/procedures.ts'
 import type { Principal } from '../../../protocol/access.ts'
-import {
-  type CollectionType,
-  isRoot,
-  partsOf,
-  type Root,
-  rootOf,
-  rootToBytes,
-} from '../../../protocol/collections.ts'
+import { isRoot, partsOf, type Root, rootOf, rootToBytes } from '../../../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
-import { asKey, asMillis, type Key, type Millis, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
-import { Collection } from './collection.ts'
 import { threadTimeMs } from './lua/thread-time.ts'
 import { mixed } from './numbers.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
@@ -76,6 +68,11 @@ export class Space {
     this.#state = state
     this.#seed = seed
     this.user = user
+  }
+
+  /** The version of everything that the program writes. */
+  get seq(): Seq {
+    return this.#state.seq
   }
 
   /** The clock that decides what has expired. */
@@ -227,26 +224,6 @@ export class Space {
   forgetParts(prefix: Key): void {
     this.spend(this.#changed.size / CHANGED_PER_LOOKUP)
     for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
-  }
-
-  /**
-   * Opens the collection of a key; null if there is none. @throws {ReplyError} the key holds something else.
-   */
-  collection(key: Key, ...types: readonly CollectionType[]): Collection | null {
-    const found = this.item(key)
-    if (found === null) return null
-    const root = rootOf(found.value)
-    if (root === null || !types.includes(root.type)) throw new ReplyError(WRONG_TYPE)
-    return new Collection(this, key, root)
-  }
-
-  /**
-   * Opens the collection of a key, or begins a new one. @throws {ReplyError} the key holds something else.
-   */
-  openCollection(key: Key, type: CollectionType): Collection {
-    return (
-      this.collection(key, type) ?? new Collection(this, key, { type, born: this.#state.seq, counts: [0, 0] })
-    )
   }
 
   putRoot(key: Key, root: Root): void {

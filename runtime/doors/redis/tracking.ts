@@ -9,27 +9,15 @@ import type { ChangeRecord, WriteCommand } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
 import { ChangeFeeds } from './change-feeds.ts'
+import type { ClientState, TrackingMode } from './client-state.ts'
 import { inDatabase } from './databases.ts'
 import { INVALIDATIONS, maySee } from './permissions.ts'
 import { ReplyError } from './reply-error.ts'
-import type { Session } from './session.ts'
 import type { RedisStore } from './store.ts'
 import type { Topology } from './topology.ts'
 
-/** The choices of a connection with CLIENT TRACKING. */
-export interface TrackingMode {
-  /** The connection that is told instead; null: the same one. */
-  readonly redirect: number | null
-  /** Whether the client is told of all keys that begin with one of the prefixes, whatever it has read. */
-  readonly broadcast: boolean
-  readonly prefixes: readonly string[]
-  /** Whether only the reads after CLIENT CACHING YES count, or all but those after CLIENT CACHING NO. */
-  readonly opt: 'in' | 'out' | null
-  readonly noLoop: boolean
-}
-
 /** Whether the client keeps what its next command reads. */
-export function isTracked({ tracking, caching }: Pick<Session, 'tracking' | 'caching'>): boolean {
+export function isTracked({ tracking, caching }: ClientState): boolean {
   if (tracking === null || tracking.broadcast) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
 }
@@ -47,7 +35,7 @@ const WRITTEN_MAX = 10_000
  */
 interface Reader {
   /** Null: the connection has ended. */
-  session: Session | null
+  client: ClientState | null
   /** The user for whom the prefixes count. */
   readonly owner: string
   prefixBytes: number
@@ -58,7 +46,7 @@ interface TrackingOptions {
   readonly topology: Topology
   readonly proxies: boolean
   /** Returns the connection with a number. */
-  find(id: number): Session | null
+  find(id: number): ClientState | null
   /** Memory for what clients have read. Beyond it, the readers of the oldest key are told to forget it. */
   readonly bytesMax: number
 }
@@ -68,16 +56,16 @@ export class Tracking {
   readonly #readers = new Map<Key, Map<Reader, number>>()
   #readBytes = 0
   readonly #readBytesMax: number
-  readonly #sessions = new Map<Session, Reader>()
+  readonly #clients = new Map<ClientState, Reader>()
   readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
   /** Those that are told of all keys with some prefix. */
-  readonly #broadcasts = new Set<Session>()
+  readonly #broadcasts = new Set<ClientState>()
   /** The seq up to which each chain's changes have been told. */
   readonly #told = new Map<ChainId, number>()
   /** The newest write of each key by a connection with NOLOOP. */
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
   readonly #feeds: ChangeFeeds
-  readonly #find: (id: number) => Session | null
+  readonly #find: (id: number) => ClientState | null
 
   constructor({ store, topology, proxies, find, bytesMax }: TrackingOptions) {
     this.#find = find
@@ -85,7 +73,7 @@ export class Tracking {
     this.#feeds = new ChangeFeeds({
       store,
       topology,
-      isWanted: ({ isReader }) => this.#sessions.size > 0 && (proxies || isReader),
+      isWanted: ({ isReader }) => this.#clients.size > 0 && (proxies || isReader),
       onChanges: (chain, changes, upTo) => {
         this.#told.set(chain, upTo)
         this.#onChanges(changes)
@@ -108,29 +96,29 @@ export class Tracking {
    *
    * @throws {ReplyError} the user has too many prefixes. Then nothing has changed.
    */
-  begin(session: Session, mode: TrackingMode): void {
-    const reader = this.#sessions.get(session) ?? {
-      session,
-      owner: ownerOf(session.principal ?? ANYBODY),
+  begin(client: ClientState, mode: TrackingMode): void {
+    const reader = this.#clients.get(client) ?? {
+      client,
+      owner: ownerOf(client.principal ?? ANYBODY),
       prefixBytes: 0,
     }
     const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_BYTES, 0)
     if (!this.#prefixShares.take(reader.owner, bytes - reader.prefixBytes))
       throw new ReplyError('ERR too many prefixes of this user at this server')
     reader.prefixBytes = bytes
-    session.tracking = mode
-    this.#sessions.set(session, reader)
-    if (mode.broadcast) this.#broadcasts.add(session)
+    client.tracking = mode
+    this.#clients.set(client, reader)
+    if (mode.broadcast) this.#broadcasts.add(client)
     this.#feeds.begin()
   }
 
-  end(session: Session): void {
-    const reader = this.#sessions.get(session)
+  end(client: ClientState): void {
+    const reader = this.#clients.get(client)
     if (reader === undefined) return
-    reader.session = null
+    reader.client = null
     this.#prefixShares.leave(reader.owner, reader.prefixBytes)
-    this.#sessions.delete(session)
-    this.#broadcasts.delete(session)
+    this.#clients.delete(client)
+    this.#broadcasts.delete(client)
   }
 
   /**
@@ -139,9 +127,9 @@ export class Tracking {
    * @param at - the commit that the values reflect. If changes after it have already been told, or are not
    * followed yet, the client has to forget the keys at once.
    */
-  note(session: Session, chain: ChainId, keys: readonly Key[], at: number): void {
-    if (at < (this.#told.get(chain) ?? Number.POSITIVE_INFINITY)) return this.#tell(session, keys)
-    const reader = this.#sessions.get(session)
+  note(client: ClientState, chain: ChainId, keys: readonly Key[], at: number): void {
+    if (at < (this.#told.get(chain) ?? Number.POSITIVE_INFINITY)) return this.#tell(client, keys)
+    const reader = this.#clients.get(client)
     if (reader === undefined) return
     for (const key of keys) {
       let readers = this.#readers.get(key)
@@ -158,7 +146,7 @@ export class Tracking {
       const [key, readers] = oldest
       for (const each of [...readers.keys()]) {
         this.#forget(key, readers, each)
-        if (each.session !== null) this.#tell(each.session, [key])
+        if (each.client !== null) this.#tell(each.client, [key])
       }
     }
   }
@@ -170,41 +158,41 @@ export class Tracking {
   }
 
   /** Remembers a write of a connection that does not want to be told of its own changes. */
-  wrote(session: Session, command: WriteCommand, seq: number): void {
-    const reader = this.#sessions.get(session)
-    if (reader === undefined || session.tracking?.noLoop !== true) return
+  wrote(client: ClientState, command: WriteCommand, seq: number): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined || client.tracking?.noLoop !== true) return
     // A change that comes much later is told; that costs the client one more read.
     if (this.#written.size >= WRITTEN_MAX) this.#written.clear()
     for (const key of keysOfCommand(command)) this.#written.set(key, { reader, seq })
   }
 
-  #isOwn(session: Session, key: Key, seq: number): boolean {
+  #isOwn(client: ClientState, key: Key, seq: number): boolean {
     const written = this.#written.get(key)
-    return written?.seq === seq && written.reader.session === session && session.tracking?.noLoop === true
+    return written?.seq === seq && written.reader.client === client && client.tracking?.noLoop === true
   }
 
   #onChanges(changes: readonly ChangeRecord[]): void {
-    const told = new Map<Session, Set<Key>>()
-    const add = (session: Session, key: Key) => {
-      const keys = told.get(session)
-      if (keys === undefined) told.set(session, new Set([key]))
+    const told = new Map<ClientState, Set<Key>>()
+    const add = (client: ClientState, key: Key) => {
+      const keys = told.get(client)
+      if (keys === undefined) told.set(client, new Set([key]))
       else keys.add(key)
     }
     for (const { key: changed, seq } of changes) {
       const key = partIn(changed)?.key ?? changed
-      for (const session of this.#broadcasts)
-        if (hearsAllOf(session, key) && !this.#isOwn(session, key, seq)) add(session, key)
+      for (const client of this.#broadcasts)
+        if (hearsAllOf(client, key) && !this.#isOwn(client, key, seq)) add(client, key)
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
       for (const [reader, at] of readers) {
         if (seq <= at) continue // it has read this very change
-        const { session } = reader
-        if (session !== null && this.#isOwn(session, key, seq)) continue
+        const { client } = reader
+        if (client !== null && this.#isOwn(client, key, seq)) continue
         this.#forget(key, readers, reader)
-        if (session !== null) add(session, key)
+        if (client !== null) add(client, key)
       }
     }
-    for (const [session, keys] of told) this.#tell(session, [...keys])
+    for (const [client, keys] of told) this.#tell(client, [...keys])
   }
 
   /** Nobody knows what has changed, so everything that was read has to be forgotten. */
@@ -212,17 +200,17 @@ export class Tracking {
     this.#told.delete(chain)
     this.#readers.clear()
     this.#readBytes = 0
-    for (const session of this.#sessions.keys()) this.#tell(session, null)
+    for (const client of this.#clients.keys()) this.#tell(client, null)
   }
 
   /** @param keys - null: all keys. */
-  #tell(session: Session, keys: readonly Key[] | null): void {
-    const { tracking } = session
-    if (tracking === null || session.closed) return
-    const target = tracking.redirect === null ? session : this.#find(tracking.redirect)
+  #tell(client: ClientState, keys: readonly Key[] | null): void {
+    const { tracking } = client
+    if (tracking === null || client.closed) return
+    const target = tracking.redirect === null ? client : this.#find(tracking.redirect)
     if (target === null || target.closed) {
-      if (session.protocol === 3)
-        session.say((message) => {
+      if (client.protocol === 3)
+        client.say((message) => {
           message.push(2)
           message.text('tracking-redir-broken')
           message.integer(tracking.redirect ?? 0)
@@ -247,7 +235,7 @@ export class Tracking {
 }
 
 /** Whether a connection is told of every change of a key, whatever it has read. */
-function hearsAllOf({ tracking, area, principal }: Session, key: Key): boolean {
+function hearsAllOf({ tracking, area, principal }: ClientState, key: Key): boolean {
   const prefixes = tracking?.prefixes ?? []
   const isAsked = prefixes.length === 0 || prefixes.some((prefix) => key.startsWith(area + prefix))
   return isAsked && key.startsWith(area) && maySee(principal, key)

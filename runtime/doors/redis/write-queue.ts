@@ -1,8 +1,9 @@
 /** Writes of one connection that are on their way to the head, which carries them out in order. */
 import type { Principal } from '../../../protocol/access.ts'
-import type { Failure, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
+import type { Failure, WriteResult } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
-import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
+import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { ClientState } from './client-state.ts'
 import { type Command, type HeadOperation, isWrite } from './command.ts'
 import { failureText } from './failures.ts'
 import { publishAfter } from './program.ts'
@@ -45,6 +46,10 @@ export class WritesOnWay {
   }
 }
 
+export interface QueueDoor extends DoorServices {
+  readonly writesOnWay: WritesOnWay
+}
+
 /** A read has no effect, so its client may always repeat it. */
 const withoutDoubt = (result: WriteResult | Failure): WriteResult | Failure =>
   result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
@@ -52,25 +57,24 @@ const withoutDoubt = (result: WriteResult | Failure): WriteResult | Failure =>
     : result
 
 export class WriteQueue {
-  readonly #door: DoorServices
-  readonly #user: () => Principal | null
+  readonly #door: QueueDoor
+  readonly #client: ClientState
   readonly #answered: () => void
-  readonly #onWritten: (command: WriteCommand, seq: Seq) => void
   #slots: Slot[] = []
   /** The number of reads that have followed the newest write. */
   readsInRow = 0
 
-  /** @param user - returns the owner of the next writes. @param answered - called from inside the store. */
-  constructor(
-    door: DoorServices,
-    user: () => Principal | null,
-    answered: () => void,
-    onWritten: (command: WriteCommand, seq: Seq) => void,
-  ) {
-    this.#onWritten = onWritten
+  /** The store calls `answered` from inside, so that function must not call the store. */
+  constructor(door: QueueDoor, client: ClientState, answered: () => void) {
     this.#door = door
-    this.#user = user
+    this.#client = client
     this.#answered = answered
+  }
+
+  /** Returns the user for whom the next writes count. Processes of the cluster have no limit. */
+  #user(): Principal | null {
+    const { principal } = this.#client
+    return principal?.member === false ? principal : null
   }
 
   get isEmpty(): boolean {
@@ -116,7 +120,7 @@ export class WriteQueue {
       slot.result = isRead ? withoutDoubt(result) : result
       publishAfter(operation.command, result, this.#door)
       if (result.type === 'written' || result.type === 'read-back')
-        this.#onWritten(operation.command, result.version)
+        this.#door.tracking.wrote(this.#client, operation.command, result.version)
       this.#answered()
     })
   }

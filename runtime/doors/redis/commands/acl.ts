@@ -1,14 +1,13 @@
 /** ACL shows the cluster's users as Redis would. The coordinators keep them; nothing here can change them. */
 import { randomBytes } from 'node:crypto'
 import { ANYBODY, type Grant, type Principal } from '../../../../protocol/access.ts'
-import type { Command } from '../command.ts'
+import { checkArity } from '../command.ts'
 import { int64 } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
-import { COMMANDS, commandOf } from '../registry.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Session, SessionCommand } from '../session.ts'
 import { CATEGORIES, categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
@@ -70,18 +69,20 @@ function dryRun(session: Session, args: Args, reply: ReplyWriter): void {
   const user = userNamed(session, args.text(2))
   if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
   const name = args.text(3)
-  if (!COMMANDS.has(name.toLowerCase())) throw new ReplyError(`ERR Command '${name}' not found`)
+  const command = session.door.commands.get(name.toLowerCase())
+  if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
   const asked = Args.of(args.texts(3))
-  const refusal = refusalOf(user, commandOf(asked), asked)
+  checkArity(command, asked, command.name)
+  const refusal = refusalOf(user, command, asked)
   if (refusal === null) reply.ok()
   else reply.text(refusal.dryRun)
 }
 
-function categories(_: Session, args: Args, reply: ReplyWriter): void {
+function categories({ door }: Session, args: Args, reply: ReplyWriter): void {
   if (args.count === 2) return reply.texts(CATEGORIES)
   const wanted = args.lower(2)
   if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
-  const found = [...COMMANDS.values()].filter((command) => categoriesOf(command).includes(`@${wanted}`))
+  const found = [...door.commands.values()].filter((command) => categoriesOf(command).includes(`@${wanted}`))
   reply.texts(found.map(({ name }) => name))
 }
 
@@ -118,7 +119,7 @@ const ACL: Subcommands = {
   save: keptElsewhere,
 }
 
-export const ACL_COMMANDS: readonly Command[] = [
+export const ACL_COMMANDS: readonly SessionCommand[] = [
   {
     name: 'acl',
     arity: -2,

@@ -1,16 +1,15 @@
 /** PUBLISH, SUBSCRIBE and related commands. */
 import { asKey } from '../../../../protocol/ids.ts'
-import { type Kind, messageBytes } from '../channels.ts'
-import { ALL_KEYS, type Command, ONE_KEY } from '../command.ts'
-import { matchesGlob } from '../glob.ts'
+import { messageBytes } from '../channels.ts'
+import type { Kind } from '../client-state.ts'
+import { matchesGlob, patternAt } from '../glob.ts'
 import { mayHear, mayPublish } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { DoorServices, Session, SessionCommand } from '../session.ts'
 import type { Space } from '../space.ts'
 import { byName, type Subcommands } from './container.ts'
-import { patternAt } from './scanning.ts'
 
 /** Subscriptions of each kind that one connection may have. */
 const SUBSCRIPTIONS_MAX = 10_000
@@ -24,7 +23,7 @@ function confirm(session: Session, word: string, name: string | null, kind: Kind
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
 
-const subscribe = (name: string, kind: Kind): Command => ({
+const subscribe = (name: string, kind: Kind): SessionCommand => ({
   name,
   arity: -2,
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
@@ -33,7 +32,7 @@ const subscribe = (name: string, kind: Kind): Command => ({
   now: (session, args, reply) => {
     const { door, subscriptions } = session
     for (const channel of args.texts(1)) {
-      if (kind === 'shardChannels') door.routeFor({ readOnly: true }, SHARD_READ, [asKey(channel)])
+      if (kind === 'shardChannels') checkShard(door, channel)
       if (subscriptions[kind].size >= SUBSCRIPTIONS_MAX && !subscriptions[kind].has(channel))
         throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
       door.channels.subscribe(session, kind, channel)
@@ -42,7 +41,7 @@ const subscribe = (name: string, kind: Kind): Command => ({
   },
 })
 
-const unsubscribe = (name: string, kind: Kind): Command => ({
+const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
   name,
   arity: -1,
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
@@ -58,15 +57,9 @@ const unsubscribe = (name: string, kind: Kind): Command => ({
   },
 })
 
-/** Stands for SSUBSCRIBE when it is routed: a shard's channel belongs to a slot, as a key does. */
-const SHARD_READ: Command = {
-  name: 'ssubscribe',
-  arity: -2,
-  flags: ['pubsub'],
-  keys: ALL_KEYS,
-  group: 'pubsub',
-  summary: '',
-}
+/** A shard's channel belongs to a slot, as a key does. @throws {ReplyError} no replica here has that slot. */
+const checkShard = (door: DoorServices, channel: string) =>
+  door.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
 const mayKnow = ({ principal }: Session, kind: Kind, name: string): boolean =>
   principal !== null && mayHear(principal, kind, name)
@@ -122,7 +115,7 @@ const publishLater =
 
 const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
 
-export const CHANNEL_COMMANDS: readonly Command[] = [
+export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
   subscribe('subscribe', 'channels'),
   subscribe('psubscribe', 'patterns'),
   subscribe('ssubscribe', 'shardChannels'),
@@ -142,7 +135,7 @@ export const CHANNEL_COMMANDS: readonly Command[] = [
     name: 'spublish',
     summary: 'Sends a message to all subscribers at the chain of the channel.',
     now: ({ door }, args, reply) => {
-      door.routeFor({ readOnly: true }, { ...SHARD_READ, keys: ONE_KEY }, [asKey(args.text(1))])
+      checkShard(door, args.text(1))
       reply.integer(door.channels.publish(messageBytes('shardChannels', args.text(1), args.bytes(2))))
     },
     run: publishLater('shardChannels'),

@@ -1,11 +1,10 @@
 /** CLUSTER shows chains as shards of a Redis Cluster. */
 import { asKey } from '../../../../protocol/ids.ts'
 import { SLOT_COUNT, type SlotRange, slotOf } from '../../../../protocol/slots.ts'
-import type { Answer, Command } from '../command.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Answer, Session, SessionCommand } from '../session.ts'
 import type { ClusterNode, Seat } from '../topology.ts'
 import { byName, type Subcommands } from './container.ts'
 import { linesOf } from './information.ts'
@@ -159,7 +158,7 @@ async function cluster(session: Session, args: Args): Promise<Answer> {
   return (reply) => session.door.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply))
 }
 
-export const CLUSTER_COMMANDS: readonly Command[] = [
+export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
   {
     name: 'cluster',
     arity: -2,

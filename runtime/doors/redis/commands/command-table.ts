@@ -1,11 +1,10 @@
 /** COMMAND, by which clients learn about the commands of this server. */
-import { type Command, keysOf } from '../command.ts'
+import { type Command, keysOf, takes } from '../command.ts'
 import { matchesGlob } from '../glob.ts'
-import { COMMANDS, commandOf } from '../registry.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { DoorServices, Session, SessionCommand } from '../session.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
@@ -37,21 +36,23 @@ function describeSubcommand(command: Command, subcommand: string, reply: ReplyWr
   describe({ name: `${command.name}|${subcommand}`, arity: -2, flags, group, summary }, reply)
 }
 
-const given = (args: Args): string[] => args.texts(2).map((name) => name.toLowerCase())
+/** The names that a request asks for; all names if it gives none. */
+const namesIn = (args: Args, { commands }: DoorServices): string[] =>
+  args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 
-function information(_: Session, args: Args, reply: ReplyWriter): void {
-  const names = args.count === 2 ? [...COMMANDS.keys()] : given(args)
+function information({ door }: Session, args: Args, reply: ReplyWriter): void {
+  const names = namesIn(args, door)
   reply.array(names.length)
   for (const name of names) {
-    const command = COMMANDS.get(name)
+    const command = door.commands.get(name)
     if (command === undefined) reply.nullArray()
     else describe(command, reply)
   }
 }
 
-function documents(_: Session, args: Args, reply: ReplyWriter): void {
-  const names = args.count === 2 ? [...COMMANDS.keys()] : given(args)
-  const known = names.flatMap((name) => COMMANDS.get(name) ?? [])
+function documents({ door }: Session, args: Args, reply: ReplyWriter): void {
+  const names = namesIn(args, door)
+  const known = names.flatMap((name) => door.commands.get(name) ?? [])
   reply.map(known.length)
   for (const { name, summary, group } of known) {
     reply.text(name)
@@ -59,13 +60,13 @@ function documents(_: Session, args: Args, reply: ReplyWriter): void {
   }
 }
 
-function list(_: Session, args: Args, reply: ReplyWriter): void {
+function list({ door }: Session, args: Args, reply: ReplyWriter): void {
   const filters: Readonly<Record<string, (command: Command, value: string) => boolean>> = {
     aclcat: (command, value) => categoriesOf(command).includes(`@${value}`),
     pattern: ({ name }, value) => matchesGlob(value, name),
     module: () => false,
   }
-  let shown = [...COMMANDS.values()]
+  let shown = [...door.commands.values()]
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
     if (filter === undefined) throw new ReplyError('ERR syntax error')
@@ -74,33 +75,26 @@ function list(_: Session, args: Args, reply: ReplyWriter): void {
   reply.texts(shown.map(({ name }) => name))
 }
 
-function keysOfCommand(args: Args) {
+function keysOfCommand({ door }: Session, args: Args) {
   const inner = Args.of(args.texts(2))
-  let command: Command
-  try {
-    command = commandOf(inner)
-  } catch {
-    throw new ReplyError(
-      COMMANDS.has(args.lower(2))
-        ? 'ERR Invalid number of arguments specified for command'
-        : 'ERR Invalid command specified',
-    )
-  }
+  const command = door.commands.get(args.lower(2))
+  if (command === undefined) throw new ReplyError('ERR Invalid command specified')
+  if (!takes(command, inner)) throw new ReplyError('ERR Invalid number of arguments specified for command')
   const keys = keysOf(command, inner)
   if (keys.length === 0) throw new ReplyError('ERR The command has no key arguments')
   return { keys, command }
 }
 
 const COMMAND: Subcommands = {
-  count: { arity: 2, now: (_, __, reply) => reply.integer(COMMANDS.size) },
+  count: { arity: 2, now: ({ door }, _, reply) => reply.integer(door.commands.size) },
   list: { arity: -2, now: list },
   info: { arity: -2, now: information },
   docs: { arity: -2, now: documents },
-  getkeys: { arity: -4, now: (_, args, reply) => reply.texts(keysOfCommand(args).keys) },
+  getkeys: { arity: -4, now: (session, args, reply) => reply.texts(keysOfCommand(session, args).keys) },
   getkeysandflags: {
     arity: -4,
-    now: (_, args, reply) => {
-      const { keys, command } = keysOfCommand(args)
+    now: (session, args, reply) => {
+      const { keys, command } = keysOfCommand(session, args)
       reply.array(keys.length)
       for (const key of keys) {
         reply.array(2)
@@ -111,7 +105,7 @@ const COMMAND: Subcommands = {
   },
 }
 
-export const COMMAND_COMMANDS: readonly Command[] = [
+export const COMMAND_COMMANDS: readonly SessionCommand[] = [
   {
     name: 'command',
     arity: -1,
@@ -120,7 +114,7 @@ export const COMMAND_COMMANDS: readonly Command[] = [
     summary: 'The commands that this server knows.',
     subcommands: Object.keys(COMMAND),
     now: (session, args, reply) => {
-      if (args.count === 1) information(session, Args.of(['command', 'info']), reply)
+      if (args.count === 1) information(session, args, reply)
       else byName('command', COMMAND)(session, args, reply)
     },
   },

@@ -1,20 +1,17 @@
 /** Commands on the connection itself. */
 import { servingMembers } from '../../../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access.ts'
-import type { Answer, Command } from '../command.ts'
 import { areaOf, DATABASES } from '../databases.ts'
 import { int64, toInt64 } from '../numbers.ts'
 import { mayStaySubscribed } from '../permissions.ts'
 import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, isSubscribed, type Session } from '../session.ts'
+import { type Answer, isReplica, type Session, type SessionCommand } from '../session.ts'
+import { REDIS_VERSION } from '../settings.ts'
 import { byName, type Subcommands } from './container.ts'
 import { scannedRoutes } from './scanning.ts'
 import { TRACKING } from './tracking.ts'
-
-/** The version of Redis whose commands, replies and errors this door has. */
-export const REDIS_VERSION = '7.0.15'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -110,17 +107,17 @@ function describe(session: Session): string {
     sub: channels.size,
     psub: patterns.size,
     ssub: shardChannels.size,
-    multi: session.queuedCount,
+    multi: session.multi.isOpen ? session.multi.calls.length : -1,
     qbuf: session.inputBytes,
     'qbuf-free': 0,
     'argv-mem': 0,
     'multi-mem': 0,
     rbs: 0,
     rbp: 0,
-    obl: session.outputBytes,
+    obl: session.heldBytes,
     oll: 0,
-    omem: session.outputBytes,
-    'tot-mem': session.inputBytes + session.outputBytes,
+    omem: session.heldBytes,
+    'tot-mem': session.inputBytes + session.heldBytes,
     events: 'r',
     cmd: session.lastCommand,
     user: session.principal?.name ?? '(unauthenticated)',
@@ -133,7 +130,7 @@ function describe(session: Session): string {
 }
 
 function flagsOf(session: Session): string {
-  const flags = `${isSubscribed(session) ? 'P' : ''}${session.queuedCount >= 0 ? 'x' : ''}${session.readOnly ? 'r' : ''}`
+  const flags = `${session.isSubscribed ? 'P' : ''}${session.multi.isOpen ? 'x' : ''}${session.readOnly ? 'r' : ''}`
   return flags === '' ? 'N' : flags
 }
 
@@ -207,12 +204,11 @@ const CLIENT: Subcommands = {
   },
   setinfo: {
     arity: 4,
-    now: (session, args, reply) => {
+    now: (_, args, reply) => {
       const attribute = args.lower(2)
       if (args.length(3) > NAME_BYTES_MAX) throw new ReplyError('ERR the name is too long')
-      if (attribute === 'lib-name') session.library = args.text(3)
-      else if (attribute === 'lib-ver') session.libraryVersion = args.text(3)
-      else throw new ReplyError(`ERR Unrecognized option '${args.text(2)}'`)
+      if (attribute !== 'lib-name' && attribute !== 'lib-ver')
+        throw new ReplyError(`ERR Unrecognized option '${args.text(2)}'`)
       reply.ok()
     },
   },
@@ -260,7 +256,7 @@ function databaseAt(args: Args): number {
 
 function ping(session: Session, args: Args, reply: ReplyWriter): void {
   if (args.count > 2) throw new ReplyError(wrongArity('ping'))
-  if (session.protocol === 2 && isSubscribed(session))
+  if (session.protocol === 2 && session.isSubscribed)
     return reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
   if (args.count === 2) reply.bulk(args.bytes(1))
   else reply.simple('PONG')
@@ -286,7 +282,7 @@ const BASE = { flags: ['noscript', 'loading', 'stale', 'fast'], group: 'connecti
 const BEFORE_LOGIN = { ...BASE, flags: [...BASE.flags, 'no_auth', 'allow_busy'] } as const
 const ROUTING = { flags: ['loading', 'stale', 'fast'], group: 'cluster', arity: 1 } as const
 
-export const CONNECTION_COMMANDS: readonly Command[] = [
+export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
   { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', now: ping },
   {
     ...BASE,

@@ -1,21 +1,20 @@
 /** Commands that consist of subcommands. */
-import { type Command, checkArity } from '../command.ts'
+import { checkArity } from '../command.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Now } from '../session.ts'
 
 interface Subcommand {
   /** Number of arguments, both names included; negative: at least so many. */
   readonly arity: number
-  now(session: Session, args: Args, reply: ReplyWriter): void
+  readonly now: Now
 }
 
 export type Subcommands = Readonly<Record<string, Subcommand>>
 
 /** Makes a command that calls one of its subcommands by name. */
 export const byName =
-  (name: string, table: Subcommands): NonNullable<Command['now']> =>
+  (name: string, table: Subcommands): Now =>
   (session, args, reply) => {
     const wanted = args.lower(1)
     if (wanted === 'help' && args.count === 2) return help(name, table, reply)

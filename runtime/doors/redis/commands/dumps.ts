@@ -3,7 +3,7 @@ import { CHAIN_LIMITS } from '../../../../chain/limits.ts'
 import { rootOf } from '../../../../protocol/collections.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { type Collection, NO_VALUE } from '../collection.ts'
+import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY } from '../command.ts'
 import { itemsBetween, push } from '../list.ts'
 import { int64, latin1, textOf } from '../numbers.ts'
@@ -26,7 +26,7 @@ function dump(space: Space, args: Args, reply: ReplyWriter): void {
   if (found === null) return reply.null()
   const type = rootOf(found.value)?.type ?? 'string'
   const writer = new DumpWriter(type)
-  const collection = type === 'string' ? null : space.collection(key, type)
+  const collection = type === 'string' ? null : collectionAt(space, key, type)
   if (collection === null) writer.string(found.value)
   else writeMembers(collection, writer)
   reply.bulk(writer.end())
@@ -99,7 +99,7 @@ function putValue(space: Space, key: Key, value: RdbValue | null): void {
   // Members may point into the payload, which must not stay in memory with them: they are copied.
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
   space.delete(key)
-  const collection = space.openCollection(key, value.type)
+  const collection = openCollection(space, key, value.type)
   for (const [name, bytes] of value.members) {
     if (collection.size === MEMBERS_MAX)
       throw new ReplyError(`ERR more than ${MEMBERS_MAX} members cannot be restored at once`)

@@ -1,6 +1,6 @@
 /** FUNCTION and FCALL: scripts that the cluster keeps. */
 import type { Key } from '../../../../protocol/ids.ts'
-import { type Answer, type Command, checkArity } from '../command.ts'
+import { type Command, checkArity } from '../command.ts'
 import { matchesGlob } from '../glob.ts'
 import { findFunction, knownLibraries, type Library, libraryOf, scriptOf } from '../libraries.ts'
 import { toInt64 } from '../numbers.ts'
@@ -9,7 +9,7 @@ import { RdbError } from '../rdb/rdb-error.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Answer, Session, SessionCommand } from '../session.ts'
 import { byName, type Subcommands } from './container.ts'
 import { keysGiven } from './scripts.ts'
 
@@ -178,7 +178,7 @@ const call = (name: string, isReadOnly: boolean): Command => ({
   },
 })
 
-export const FUNCTION_COMMANDS: readonly Command[] = [
+export const FUNCTION_COMMANDS: readonly SessionCommand[] = [
   call('fcall', false),
   call('fcall_ro', true),
   {

@@ -1,7 +1,7 @@
 /**
  * Commands on hashes. Each field is an item of its own in the chain, so a change costs what the field costs.
  */
-import type { Collection } from '../collection.ts'
+import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY } from '../command.ts'
 import { addDecimals, int64, isInt64, latin1, textOf, toFloat, toInt64 } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
@@ -15,8 +15,8 @@ const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => space.collection(keyAt(args, 1), 'hash')
-const opened = (space: Space, args: Args): Collection => space.openCollection(keyAt(args, 1), 'hash')
+const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'hash')
+const opened = (space: Space, args: Args): Collection => openCollection(space, keyAt(args, 1), 'hash')
 
 /** Sets the fields of HSET and HMSET. @returns how many are new. */
 function setFields(space: Space, args: Args, name: string): number {

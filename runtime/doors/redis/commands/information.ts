@@ -2,8 +2,7 @@
 import { mayOver } from '../../../../protocol/access.ts'
 import { asKey } from '../../../../protocol/ids.ts'
 import { isReplica, type Session } from '../session.ts'
-import { LIMITS } from '../settings.ts'
-import { REDIS_VERSION } from './connection.ts'
+import { LIMITS, REDIS_VERSION } from '../settings.ts'
 import { databaseSize } from './scanning.ts'
 
 type Fields = Readonly<Record<string, string | number>>

@@ -1,5 +1,5 @@
 /** Commands on lists. None of them waits for an item. */
-import type { Collection } from '../collection.ts'
+import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
 import { dropItems, type End, itemAt, itemsBetween, push, replaceItems, setItem, take } from '../list.ts'
 import { integer, textOf } from '../numbers.ts'
@@ -14,7 +14,7 @@ const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => space.collection(keyAt(args, 1), 'list')
+const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'list')
 
 /** LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
@@ -24,7 +24,7 @@ const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   summary: 'Adds items at an end.',
   run: (space, args, reply) => {
     const key = keyAt(args, 1)
-    const list = onlyIfThere ? space.collection(key, 'list') : space.openCollection(key, 'list')
+    const list = onlyIfThere ? collectionAt(space, key, 'list') : openCollection(space, key, 'list')
     if (list === null) return reply.integer(0)
     for (let i = 2; i < args.count; i++) push(list, end, args.bytes(i))
     list.close()
@@ -188,7 +188,7 @@ function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly
   const source = stored(space, args)
   if (source === null) return reply.null()
   const isSame = keyAt(args, 1) === keyAt(args, 2)
-  const target = isSame ? source : space.openCollection(keyAt(args, 2), 'list')
+  const target = isSame ? source : openCollection(space, keyAt(args, 2), 'list')
   const item = take(source, from)
   if (item === null) return reply.null()
   push(target, to, item)
@@ -196,20 +196,6 @@ function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly
   target.close()
   reply.bulk(item)
 }
-
-/** Refuses a command that waits for an item, so that a library for queues fails when it starts. */
-const blocking = (name: string): Command => ({
-  name,
-  arity: -3,
-  flags: ['write', 'noscript'],
-  group: 'list',
-  summary: 'Is refused, because no command here waits for an item.',
-  now: () => {
-    throw new ReplyError(
-      `ERR '${name}' is not supported: this store has no commands that wait, so it is no queue`,
-    )
-  },
-})
 
 export const LIST_COMMANDS: readonly Command[] = [
   pushing('lpush', 'left'),
@@ -249,5 +235,4 @@ export const LIST_COMMANDS: readonly Command[] = [
     summary: 'Moves the last item to the beginning of another list.',
     run: (space, args, reply) => move(space, args, reply, ['right', 'left']),
   },
-  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
 ]

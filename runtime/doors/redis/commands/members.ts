@@ -1,13 +1,13 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { CollectionType } from '../../../../protocol/collections.ts'
+import { collectionAt } from '../collection.ts'
 import { keyAt } from '../command.ts'
-import { matchesGlob } from '../glob.ts'
+import { matchesGlob, patternAt } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { patternAt } from './scanning.ts'
 
 type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
@@ -42,7 +42,7 @@ const REPEATED_MAX = 10_000
 export const pick =
   ({ type, option, show }: Look): Run =>
   (space, args, reply) => {
-    const collection = space.collection(keyAt(args, 1), type)
+    const collection = collectionAt(space, keyAt(args, 1), type)
     const draw = (count: number, repeats = false) =>
       collection?.draw(count, () => space.random(), repeats) ?? []
     if (args.count === 2) {
@@ -86,7 +86,7 @@ export const scan =
       else syntaxError()
     }
     if (count < 1) syntaxError()
-    const collection = space.collection(keyAt(args, 1), type)
+    const collection = collectionAt(space, keyAt(args, 1), type)
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, size] = [0, 0, 0, 0]
     for (const { name, value, place } of collection?.members(Number(cursor)) ?? []) {

@@ -3,15 +3,14 @@ import { rootOf } from '../../../../protocol/collections.ts'
 import type { ReadCommand } from '../../../../protocol/commands.ts'
 import { asKey, type ChainId, type Key } from '../../../../protocol/ids.ts'
 import { slotOf } from '../../../../protocol/slots.ts'
-import type { Answer, Command } from '../command.ts'
 import { anchorIn, anchorOf, type Cursors, isOfChain, type Place } from '../cursors.ts'
 import { isOfOthers, OTHERS } from '../databases.ts'
-import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from '../glob.ts'
+import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { maySee, readableWithin } from '../permissions.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, type Session } from '../session.ts'
+import { type Answer, isReplica, type Session, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { Slice } from '../slice.ts'
 import type { Route } from '../topology.ts'
@@ -124,12 +123,6 @@ async function keys(session: Session, args: Args): Promise<Answer> {
     if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
   }
   return (reply) => reply.texts(found)
-}
-
-/** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
-export function patternAt(args: Args, index: number): string {
-  if (args.length(index) <= PATTERN_BYTES_MAX) return args.text(index)
-  throw new ReplyError(`ERR the pattern has more than ${PATTERN_BYTES_MAX} bytes`)
 }
 
 interface ScanOptions {
@@ -329,7 +322,7 @@ export async function keysInSlot(session: Session, args: Args): Promise<Key[]> {
 const SCAN = { flags: ['readonly'], group: 'generic' } as const
 const FLUSH = { flags: ['write'], group: 'server', arity: -1 } as const
 
-export const SCAN_COMMANDS: readonly Command[] = [
+export const SCAN_COMMANDS: readonly SessionCommand[] = [
   { ...SCAN, name: 'keys', arity: 2, summary: 'Finds the keys that match a pattern.', task: keys },
   { ...SCAN, name: 'scan', arity: -2, summary: 'Reads the next keys of a scan.', task: scan },
   { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', task: randomKey },

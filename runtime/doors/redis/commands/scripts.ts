@@ -8,13 +8,16 @@ import { sha1 } from '../lua/redis-library.ts'
 import { scriptFlags } from '../lua/shebang.ts'
 import { integer } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
-import { answer } from '../program.ts'
-import { findCommand } from '../registry.ts'
 import { ProgramStopped, ReplyError } from '../reply-error.ts'
 import { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
+import { runCommand } from '../run-command.ts'
+import type { SessionCommand } from '../session.ts'
 import type { Space } from '../space.ts'
 import { byName, type Subcommands } from './container.ts'
+
+/** Finds the command that a request names; null if there is none. */
+type Find = (args: Args) => Command | null
 
 /** Memory for the texts of the scripts that this process knows by their hash. */
 const KNOWN_BYTES_MAX = 64 * 1024 * 1024
@@ -80,7 +83,7 @@ function withSource(name: string, args: Args): Args | null {
   return complete
 }
 
-function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): void {
+function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
   const startedAtMs = performance.now()
   const source = args.text(1)
   remember(source)
@@ -93,7 +96,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
     inner.rewind(0)
     inner.protocol = protocol
     try {
-      answer(space, { command: commandFor(request, allowed, writes), args: request }, inner)
+      runCommand(space, { command: checked(find(request), request, allowed, writes), args: request }, inner)
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
       inner.error(error.message)
@@ -102,7 +105,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
   }
   const isAllowed = (request: Args) => {
     request.area = area
-    return mayRun(space.user, request)
+    return mayRun(space.user, find(request), request)
   }
   const lua = sharedInterpreter()
   const words = args.texts(3)
@@ -121,8 +124,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean): v
  * Whether a user may run a command; null if there is no such command. If no Redis door asks, the user is not
  * known here, and may do what scripts can do with their keys.
  */
-function mayRun(user: Principal | null, args: Args): boolean | null {
-  const command = findCommand(args)
+function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
   if (command === null) return null
   if (user === null) return !isMessage(command)
   try {
@@ -134,9 +136,8 @@ function mayRun(user: Principal | null, args: Args): boolean | null {
   }
 }
 
-/** Finds the command that a script calls. @throws {ReplyError} this script may not call it. */
-function commandFor(args: Args, given: ReadonlySet<Key>, mayWrite: boolean): Command {
-  const command = findCommand(args)
+/** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
+function checked(command: Command | null, args: Args, given: ReadonlySet<Key>, mayWrite: boolean): Command {
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!takes(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
@@ -153,7 +154,8 @@ function commandFor(args: Args, given: ReadonlySet<Key>, mayWrite: boolean): Com
 
 const isMessage = ({ flags }: Command): boolean => flags.includes('pubsub')
 
-const evaluation = (name: string, isHash: boolean, isReadOnly: boolean): Command => {
+function evaluation(name: string, find: Find): Command {
+  const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
   const full = isReadOnly ? 'eval_ro' : 'eval'
   return {
     name,
@@ -167,7 +169,7 @@ const evaluation = (name: string, isHash: boolean, isReadOnly: boolean): Command
     run: (space, args, reply) => {
       // Only a hash that nobody knows has not been replaced.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
-      run(space, args, reply, !isReadOnly)
+      run(space, args, reply, !isReadOnly, find)
     },
   }
 }
@@ -205,11 +207,8 @@ const SCRIPT: Subcommands = {
   },
 }
 
-export const SCRIPT_COMMANDS: readonly Command[] = [
-  evaluation('eval', false, false),
-  evaluation('evalsha', true, false),
-  evaluation('eval_ro', false, true),
-  evaluation('evalsha_ro', true, true),
+export const scriptCommands = (find: Find): readonly SessionCommand[] => [
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
   {
     name: 'script',
     arity: -2,

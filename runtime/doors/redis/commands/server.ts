@@ -1,13 +1,11 @@
-/** Commands on the server. */
-import type { Command } from '../command.ts'
 import { matchesGlob } from '../glob.ts'
 import { eventClasses } from '../keyspace-events.ts'
 import { toFloat } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, type Session } from '../session.ts'
-import { REDIS_VERSION } from './connection.ts'
+import { isReplica, type Session, type SessionCommand } from '../session.ts'
+import { REDIS_VERSION } from '../settings.ts'
 import { byName, type Subcommands } from './container.ts'
 import { informationOf } from './information.ts'
 
@@ -128,7 +126,7 @@ const BASE = { flags: ['loading', 'stale'], group: 'server' } as const
 const FAST = { flags: ['loading', 'stale', 'fast'], group: 'server', arity: 1 } as const
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server' } as const
 
-const container = (name: string, summary: string, table: Subcommands): Command => ({
+const container = (name: string, summary: string, table: Subcommands): SessionCommand => ({
   ...ADMIN,
   name,
   arity: -2,
@@ -137,7 +135,21 @@ const container = (name: string, summary: string, table: Subcommands): Command =
   now: byName(name, table),
 })
 
-export const SERVER_COMMANDS: readonly Command[] = [
+/** Refuses a command that waits for an item, so that a library for queues fails when it starts. */
+const blocking = (name: string): SessionCommand => ({
+  name,
+  arity: -3,
+  flags: ['write', 'noscript'],
+  group: 'list',
+  summary: 'Is refused, because no command here waits for an item.',
+  now: () => {
+    throw new ReplyError(
+      `ERR '${name}' is not supported: this store has no commands that wait, so it is no queue`,
+    )
+  },
+})
+
+export const SERVER_COMMANDS: readonly SessionCommand[] = [
   {
     ...BASE,
     name: 'info',
@@ -180,4 +192,5 @@ export const SERVER_COMMANDS: readonly Command[] = [
   container('slowlog', 'Answers with no slow commands.', SLOWLOG),
   container('module', 'Answers that there are no modules.', { list: { arity: 2, now: sayNone } }),
   { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', task: debug },
+  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
 ]

@@ -1,6 +1,6 @@
 /** Unions, intersections and differences of sets and sorted sets. */
 import type { Key } from '../../../../protocol/ids.ts'
-import { type Collection, NO_VALUE } from '../collection.ts'
+import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { ALL_KEYS, type Command, keyAt } from '../command.ts'
 import { integer, toFloat } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
@@ -111,7 +111,7 @@ function combineSorted(
   { operation, at, allowed }: { operation: Operation; at: number; allowed: readonly Allowed[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
   const keys = keysCounted(args, at)
-  const found = keys.map((key) => space.collection(key, 'zset', 'set'))
+  const found = keys.map((key) => collectionAt(space, key, 'zset', 'set'))
   const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
   const sources = found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 }))
   return { scores: combine(operation, sources, options.aggregate), options }
@@ -161,7 +161,7 @@ function countSorted(space: Space, args: Args, reply: ReplyWriter): void {
 const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]): Map<string, number> =>
   combine(
     operation,
-    keys.map((key) => ({ members: space.collection(key, 'set'), weight: 1 })),
+    keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
   )
 
 const allKeys = (args: Args, first: number): Key[] =>
@@ -196,7 +196,7 @@ const plainStore = (operation: Operation): Command => ({
     const found = combinePlain(space, operation, allKeys(args, 2))
     const key = keyAt(args, 1)
     space.delete(key)
-    const set = space.openCollection(key, 'set')
+    const set = openCollection(space, key, 'set')
     for (const name of found.keys()) set.set(name, NO_VALUE)
     if (found.size > 0) set.close()
     reply.integer(found.size)

@@ -1,5 +1,5 @@
 /** Commands on sets. `set-algebra.ts` has those on several at once. */
-import { type Collection, NO_VALUE } from '../collection.ts'
+import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
 import { syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -13,10 +13,10 @@ const READ_ALL = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => space.collection(keyAt(args, 1), 'set')
+const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'set')
 
 function add(space: Space, args: Args, reply: ReplyWriter): void {
-  const set = space.openCollection(keyAt(args, 1), 'set')
+  const set = openCollection(space, keyAt(args, 1), 'set')
   let added = 0
   for (const name of args.texts(2)) if (set.get(name) === null && set.set(name, NO_VALUE)) added++
   if (added > 0) set.close()
@@ -56,9 +56,9 @@ function pop(space: Space, args: Args, reply: ReplyWriter): void {
 function move(space: Space, args: Args, reply: ReplyWriter): void {
   const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
   const name = args.text(3)
-  const source = space.collection(from, 'set')
+  const source = collectionAt(space, from, 'set')
   if (source === null) return reply.integer(0)
-  const target = space.openCollection(to, 'set')
+  const target = openCollection(space, to, 'set')
   const isThere = source.get(name) !== null
   if (isThere && from !== to) {
     source.delete(name)

@@ -1,5 +1,5 @@
 /** Commands on ranges of sorted sets. */
-import type { Collection } from '../collection.ts'
+import { type Collection, collectionAt } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
@@ -60,14 +60,14 @@ const show =
   (form: Omit<Form, 'source'> = {}) =>
   (space: Space, args: Args, reply: ReplyWriter): void => {
     const query = queryIn(args, { ...form, source: 1 })
-    const zset = space.collection(keyAt(args, 1), 'zset')
+    const zset = collectionAt(space, keyAt(args, 1), 'zset')
     const found = zset === null ? [] : membersIn(zset, query.range, query)
     showMembers(found, reply, { withScores: query.withScores, isNested: reply.protocol === 3 })
   }
 
 function store(space: Space, args: Args, reply: ReplyWriter): void {
   const query = queryIn(args, { source: 2 })
-  const zset = space.collection(keyAt(args, 2), 'zset')
+  const zset = collectionAt(space, keyAt(args, 2), 'zset')
   const found = zset === null ? [] : membersIn(zset, query.range, query)
   storeMembers(space, keyAt(args, 1), found)
   reply.integer(found.length)
@@ -77,7 +77,7 @@ const count =
   (type: RangeType) =>
   (space: Space, args: Args, reply: ReplyWriter): void => {
     const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = space.collection(keyAt(args, 1), 'zset')
+    const zset = collectionAt(space, keyAt(args, 1), 'zset')
     let members = 0
     if (zset !== null) for (const _ of within(zset, range)) members++
     reply.integer(members)
@@ -87,7 +87,7 @@ const remove =
   (type: RangeType) =>
   (space: Space, args: Args, reply: ReplyWriter): void => {
     const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset: Collection | null = space.collection(keyAt(args, 1), 'zset')
+    const zset: Collection | null = collectionAt(space, keyAt(args, 1), 'zset')
     const found = zset === null ? [] : membersIn(zset, range)
     for (const { name } of found) if (zset !== null) removeScored(zset, name)
     if (found.length > 0) zset?.close()

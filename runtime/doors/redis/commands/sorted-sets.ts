@@ -1,6 +1,6 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
 import type { Key } from '../../../../protocol/ids.ts'
-import type { Collection } from '../collection.ts'
+import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY } from '../command.ts'
 import { latin1, printNumber, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
@@ -17,8 +17,8 @@ const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => space.collection(keyAt(args, 1), 'zset')
-const opened = (space: Space, args: Args): Collection => space.openCollection(keyAt(args, 1), 'zset')
+const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'zset')
+const opened = (space: Space, args: Args): Collection => openCollection(space, keyAt(args, 1), 'zset')
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -136,7 +136,7 @@ const pop =
 export function storeMembers(space: Space, key: Key, members: readonly Scored[]): void {
   space.delete(key)
   if (members.length === 0) return
-  const zset = space.openCollection(key, 'zset')
+  const zset = openCollection(space, key, 'zset')
   for (const { name, score } of members) setScore(zset, name, score)
   zset.close()
 }

@@ -1,10 +1,11 @@
 /** The subcommands of CLIENT for client-side caching. */
+
+import type { TrackingMode } from '../client-state.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Session } from '../session.ts'
-import type { TrackingMode } from '../tracking.ts'
 import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */

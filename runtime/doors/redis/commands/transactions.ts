@@ -1,20 +1,17 @@
 /** MULTI, EXEC and WATCH on keys of one slot, with optimistic locking as in Redis. */
 import type { Key } from '../../../../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX } from '../../../../protocol/limits.ts'
-import type { Watched } from '../../../../protocol/programs.ts'
-import { ALL_KEYS, type Answer, type Command, isWrite, keyAt, keysOf } from '../command.ts'
+import { ALL_KEYS, keyAt, type Request } from '../command.ts'
 import { refusalOf } from '../permissions.ts'
-import { type Request, runTogether, runWithoutKeys, showReply } from '../program.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Answer, Session, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 
 /** EXEC has to compare all watched keys in one command. */
 const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
 /** Everybody else waits while the scripts of one transaction are compiled. */
 const LOADING_MS_MAX = 1000
-const NOTHING = new Uint8Array(0)
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 async function watch(session: Session, args: Args): Promise<Answer> {
@@ -42,7 +39,7 @@ async function exec(session: Session): Promise<Answer> {
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
   const stored = calls.filter(({ command }) => command.now === undefined)
-  const replies = await runStored(session, stored, watched)
+  const replies = await door.runTransaction(session, stored, watched)
   return (reply) => {
     if (replies === null) return reply.nullArray()
     const made = replies.values()
@@ -50,7 +47,7 @@ async function exec(session: Session): Promise<Answer> {
     const [startedAtMs, begun] = [performance.now(), reply.length]
     for (const { command, args } of calls)
       door.answer(reply, () => {
-        if (command.now === undefined) showReply(made.next().value ?? NOTHING, reply)
+        if (command.now === undefined) reply.relay(made.next().value)
         else if (command.name === 'script' && performance.now() - startedAtMs > LOADING_MS_MAX)
           throw new ReplyError('ERR this transaction loads too many scripts at once')
         else if (reply.length - begun > LIMITS.outputBytesMax)
@@ -71,24 +68,10 @@ function refuseWhatHasChanged({ principal }: Session, calls: readonly Request[])
   }
 }
 
-/** Runs the commands that need the store. @returns their replies; null if a watched key has changed. */
-async function runStored(
-  session: Session,
-  requests: readonly Request[],
-  watched: Watched,
-): Promise<readonly Uint8Array[] | null> {
-  const keys = [...requests.flatMap(({ command, args }) => keysOf(command, args)), ...watched.keys()]
-  if (keys.length === 0) return runWithoutKeys(requests, session)
-  // A server that can carry out a write can also answer the reads.
-  const write = requests.find(({ command }) => isWrite(command))
-  const { chain } = session.door.routeFor(session, write?.command ?? WATCH, keys)
-  return runTogether(session, chain, requests, watched)
-}
-
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const
 const BASE = { group: 'transactions', flags: FLAGS } as const
 
-const WATCH: Command = {
+const WATCH: SessionCommand = {
   ...BASE,
   name: 'watch',
   arity: -2,
@@ -97,7 +80,7 @@ const WATCH: Command = {
   task: watch,
 }
 
-export const TRANSACTION_COMMANDS: readonly Command[] = [
+export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
   WATCH,
   {
     ...BASE,
@@ -116,7 +99,7 @@ export const TRANSACTION_COMMANDS: readonly Command[] = [
     summary: 'Begins a transaction.',
     now: ({ multi }, _, reply) => {
       if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
-      multi.open()
+      multi.isOpen = true
       reply.ok()
     },
   },

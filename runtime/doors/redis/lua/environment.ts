@@ -4,11 +4,10 @@ import { baseLibraries, openBase } from './base-library.ts'
 import { bitLibrary } from './bit.ts'
 import { jsonLibrary } from './cjson.ts'
 import { messagePackLibrary } from './cmsgpack.ts'
-import type { CallRedis, Log, ScriptCall } from './interpreter.ts'
 import { addLibraries, type Library } from './library.ts'
 import { LuaToReply } from './lua-to-reply.ts'
 import { type Bounds, GLOBALS, Machine, REGISTRY, ScriptStopped, TYPE } from './machine.ts'
-import { RedisLibrary, sha1 } from './redis-library.ts'
+import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger, sha1 } from './redis-library.ts'
 import { SealedTables } from './sealed-tables.ts'
 import { functionIn, withoutShebang } from './shebang.ts'
 import { stringLibrary } from './string-library.ts'
@@ -38,7 +37,7 @@ export class Environment {
   /** Where the error happened that has ended the script, as Redis writes it. */
   #place = ''
 
-  constructor(bounds: Bounds, log: Log) {
+  constructor(bounds: Bounds, log: ScriptLogger) {
     this.lua = new Machine(bounds)
     const { lua } = this
     const { api, main } = lua

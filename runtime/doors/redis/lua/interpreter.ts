@@ -1,35 +1,11 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
 import { Environment } from './environment.ts'
 import { type Bounds, ScriptStopped } from './machine.ts'
+import type { CallRedis, ScriptCall, ScriptLogger } from './redis-library.ts'
 import { ScriptRefused, scriptFlags } from './shebang.ts'
 import { LuaPanic } from './web-assembly.ts'
-
-export interface ScriptCall {
-  /** The text of the script. Here and below, each character stands for one byte. */
-  readonly source: string
-  readonly keys: readonly string[]
-  readonly args: readonly string[]
-  /**
-   * Tells whether the user may carry out a command; null if there is no such command. Absent: the user may
-   * carry out everything.
-   */
-  readonly isAllowed?: (args: Args) => boolean | null
-}
-
-/**
- * Carries out one Redis command for the script. The arguments lie in the memory of the script, and are valid
- * until this returns. What it throws ends the script and reaches the caller of the script.
- *
- * @returns the reply, errors included, in RESP of the version asked for. It is valid until the next call, and
- * any bytes may follow it.
- */
-export type CallRedis = (args: Args, protocol: 2 | 3) => Uint8Array
-
-/** Receives what a script writes with `redis.log`. The level is 0 for debugging up to 3 for warnings. */
-export type Log = (level: number, text: string) => void
 
 const MIB = 1024 * 1024
 
@@ -45,7 +21,7 @@ const BYTES_PER_SCRIPT = 1024
 
 interface InterpreterOptions extends Partial<Bounds> {
   /** Receives what scripts write with `redis.log`. Default: nobody does. */
-  readonly log?: Log
+  readonly log?: ScriptLogger
 }
 
 /**
@@ -54,7 +30,7 @@ interface InterpreterOptions extends Partial<Bounds> {
  */
 export class Interpreter {
   readonly #bounds: Bounds
-  readonly #log: Log
+  readonly #log: ScriptLogger
   #environment: Environment | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()

@@ -1,13 +1,36 @@
 /** `redis.call` and the other functions of the table `redis`, and `math.random`, which Redis has replaced. */
 import { createHash } from 'node:crypto'
-import { REDIS_VERSION } from '../commands/connection.ts'
 import { printNumber } from '../numbers.ts'
 import { Args } from '../request-reader.ts'
-import type { CallRedis, Log, ScriptCall } from './interpreter.ts'
+import { REDIS_VERSION } from '../settings.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 import { Random } from './random.ts'
 import { pushError, pushField, ReplyToLua } from './reply-to-lua.ts'
+
+export interface ScriptCall {
+  /** The text of the script. Here and below, each character stands for one byte. */
+  readonly source: string
+  readonly keys: readonly string[]
+  readonly args: readonly string[]
+  /**
+   * Tells whether the user may carry out a command; null if there is no such command. Absent: the user may
+   * carry out everything.
+   */
+  readonly isAllowed?: (args: Args) => boolean | null
+}
+
+/**
+ * Carries out one Redis command for the script. The arguments lie in the memory of the script, and are valid
+ * until this returns. What it throws ends the script and reaches the caller of the script.
+ *
+ * @returns the reply, errors included, in RESP of the version asked for. It is valid until the next call, and
+ * any bytes may follow it.
+ */
+export type CallRedis = (args: Args, protocol: 2 | 3) => Uint8Array
+
+/** Receives what a script writes with `redis.log`. The level is 0 for debugging up to 3 for warnings. */
+export type ScriptLogger = (level: number, text: string) => void
 
 /** A command costs about as much as so many instructions of Lua. */
 const STEPS_PER_CALL = 300
@@ -19,7 +42,7 @@ export class RedisLibrary {
   /** What `redis.setresp` has chosen. */
   protocol: 2 | 3 = 2
   readonly #lua: Machine
-  readonly #log: Log
+  readonly #log: ScriptLogger
   readonly #args = new Args()
   readonly #replies: ReplyToLua
   #call: CallRedis | null = null
@@ -29,7 +52,7 @@ export class RedisLibrary {
   /** Numbers for a script that has called `math.randomseed`. */
   #seeded: Random | null = null
 
-  constructor(lua: Machine, log: Log) {
+  constructor(lua: Machine, log: ScriptLogger) {
     this.#lua = lua
     this.#log = log
     this.#replies = new ReplyToLua(lua)
