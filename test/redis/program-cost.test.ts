@@ -93,7 +93,7 @@ test.each([
   })
   const space = new Space({} as ProcedureState)
   const script = Args.of(['EVAL', 'return 1', '0'])
-  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
+  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
   try {
     for (let i = 0; i < 4; i++) run()
     expect(() => {
@@ -126,7 +126,7 @@ test('a command may have more arguments or findings than fit on the stack', () =
   }
   const run = (words: readonly string[]) => () => {
     const args = Args.of(words)
-    COMMANDS.get(args.text(0))?.run?.(new Space(state), args, new ReplyWriter(), state)
+    COMMANDS.get(args.text(0))?.run?.(new Space(state), args, new ReplyWriter())
   }
   expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).not.toThrow()
   expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).not.toThrow()
@@ -205,7 +205,7 @@ test('the time of a script counts while it gets its arguments', () => {
   fakeClocks({ wallMs: () => (nowMs += 100), threadMs: () => nowMs })
   const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
   const space = new Space({} as ProcedureState)
-  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter(), { wallMs: asMillis(0) })
+  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
   expect(run).toThrow('has been stopped')
 })
 

@@ -20,26 +20,22 @@ type Flag =
   | 'movablekeys'
   | 'allow_busy'
 
-export interface Time {
-  readonly wallMs: number
-}
+/** Carries out a write whose arguments have been read, on a snapshot of the keys. Throws `ReplyError`. */
+export type Steps = (space: Space, reply: ReplyWriter) => void
 
 /** A write that the head of the chain carries out at once, and how its result is shown to the client. */
 export interface HeadOperation {
   readonly command: WriteCommand
   /** Writes the reply. Throws `ReplyError`. */
   show(result: WriteResult, reply: ReplyWriter): void
-  /**
-   * Tells whether the head could do it. If not, the command's `run` does it. No other operation may follow
-   * this one before its result is known. Absent: the head can always do it.
-   */
-  succeeded?(result: WriteResult): boolean
+  /** Does the write if the head refuses it. Only writes of this kind may follow it before it is answered. */
+  readonly ifRefused?: Steps
 }
 
 /** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
-export type Run = (space: Space, args: Args, reply: ReplyWriter, time: Time) => void
+export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
-/** A command as a replica knows it. `SessionCommand` adds what needs a connection. */
+/** A command as a replica knows it. It has at most one of `show`, `plan` and `run`. */
 export interface Command {
   readonly name: string
   /** Number of arguments, the name included; negative: at least so many. */
@@ -53,12 +49,12 @@ export interface Command {
   readonly summary: string
   readonly subcommands?: readonly string[]
   /** Writes the reply of a command that reads one key. */
-  readonly show?: (value: Versioned | null, reply: ReplyWriter, time: Time) => void
+  readonly show?: (value: Versioned | null, reply: ReplyWriter, wallMs: number) => void
   /**
-   * Defines a write that the head can carry out. A transaction carries out the same operation on its
-   * snapshot. Null: these arguments need `run`. Throws `ReplyError`.
+   * Reads the arguments of a write, and chooses how to do it. An operation of the chain is the fast way: it
+   * needs no program. Steps are for arguments that no such operation can express. Throws `ReplyError`.
    */
-  readonly head?: (args: Args, time: Time) => HeadOperation | null
+  readonly plan?: (args: Args, wallMs: number) => HeadOperation | Steps
   /** Carries the command out on a snapshot. It may run several times. */
   readonly run?: Run
   /** Whether `run` may read more than the values of its keys, so that a replica has to run it. */

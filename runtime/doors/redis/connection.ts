@@ -409,8 +409,8 @@ export class Connection extends ClientState implements Session {
   #write(command: Command, args: Args, keys: readonly Key[]): boolean {
     if (!this.#reads.isEmpty) return false
     const { chain } = this.door.routeFor(this, command, keys)
-    const time = { wallMs: this.door.wallMs() }
-    const operation = command.head?.(args, time) ?? asOperation({ command, args }, this)
+    const plan = command.plan?.(args, this.door.wallMs())
+    const operation = typeof plan === 'object' ? plan : asOperation({ command, args }, this)
     if (!this.#writes.takes(chain, operation)) return false
     this.#writes.add(command, args, operation, { chain, key: keys[0] as Key })
     return true

@@ -1,7 +1,7 @@
 /** Numbers as Redis reads and writes them. */
 
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
-import { NOT_INTEGER, ReplyError } from './reply-error.ts'
+import { NOT_FLOAT, NOT_INTEGER, ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/
@@ -51,6 +51,23 @@ export function toFloat(text: string): number {
   const infinite = /^([+-]?)inf/i.exec(text)
   if (infinite !== null) return infinite[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
   return Number(text)
+}
+
+/** Adds to a stored integer; null counts as 0. @throws {ReplyError} it is none, or the sum overflows. */
+export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NOT_INTEGER): bigint {
+  const number = stored === null ? 0n : toInt64(textOf(stored))
+  if (number === null) throw new ReplyError(refusal)
+  if (!isInt64(number + by)) throw new ReplyError('ERR increment or decrement would overflow')
+  return number + by
+}
+
+/** Adds to a stored number; null counts as 0. @throws {ReplyError} one is no number, or the sum is none. */
+export function addToDecimal(stored: Uint8Array | null, by: string, refusal = NOT_FLOAT): string {
+  const value = stored === null ? '0' : textOf(stored)
+  if (Number.isNaN(toFloat(value)) || Number.isNaN(toFloat(by))) throw new ReplyError(refusal)
+  const sum = addDecimals(value, by)
+  if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
+  return sum
 }
 
 /**

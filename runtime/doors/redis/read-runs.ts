@@ -204,12 +204,12 @@ export class ReadRuns {
     const found = values[at] ?? null
     if (found === null) statistics.misses++
     else statistics.hits++
-    const time = { wallMs: this.#door.wallMs() }
+    const wallMs = this.#door.wallMs()
     if (args === NO_ARGUMENTS) {
       const isWrong = command.group === 'string' && found !== null && isRoot(found.value)
-      return isWrong ? this.#door.refuse(reply, WRONG_TYPE) : command.show?.(found, reply, time)
+      return isWrong ? this.#door.refuse(reply, WRONG_TYPE) : command.show?.(found, reply, wallMs)
     }
-    const space = spaceOf(keys.slice(at, at + keyCount), values.slice(at, at + keyCount), time.wallMs)
-    this.#door.answer(reply, () => command.run?.(space, args, reply, time))
+    const space = spaceOf(keys.slice(at, at + keyCount), values.slice(at, at + keyCount), wallMs)
+    this.#door.answer(reply, () => command.run?.(space, args, reply))
   }
 }

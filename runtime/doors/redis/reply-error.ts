@@ -17,7 +17,6 @@ export class RequestError extends Error {}
 const SYNTAX = 'ERR syntax error'
 export const NOT_INTEGER = 'ERR value is not an integer or out of range'
 export const NOT_FLOAT = 'ERR value is not a valid float'
-export const OVERFLOW = 'ERR increment or decrement would overflow'
 export const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
 export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 export const SLOT_DOWN = 'CLUSTERDOWN Hash slot not served'

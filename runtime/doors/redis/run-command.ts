@@ -1,5 +1,5 @@
 /** Runs one command of a transaction or a script on a snapshot of the keys. */
-import { keyAt, type Request, type Time } from './command.ts'
+import { type HeadOperation, keyAt, type Request, type Steps } from './command.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
@@ -29,14 +29,18 @@ const ARGUMENTS_PER_LOOKUP = 4
 function runOn(space: Space, { command, args }: Request, reply: ReplyWriter): void {
   space.spend(args.count / ARGUMENTS_PER_LOOKUP)
   space.spendBytes(args.byteLength)
-  const time: Time = { wallMs: space.wallMs }
-  const operation = command.head?.(args, time) ?? null
-  const result = operation === null ? null : space.apply(operation.command)
-  if (result?.type === 'refused' && result.code === 'WRONG_TYPE') throw new ReplyError(WRONG_TYPE)
-  if (result !== null && operation?.succeeded?.(result) !== false) operation?.show(result, reply)
-  else if (command.run !== undefined) command.run(space, args, reply, time)
+  if (command.plan !== undefined) carryOut(command.plan(args, space.wallMs), space, reply)
+  else if (command.run !== undefined) command.run(space, args, reply)
   else if (command.show !== undefined) {
     const key = keyAt(args, 1)
-    command.show(command.group === 'string' ? space.get(key) : space.item(key), reply, time)
+    command.show(command.group === 'string' ? space.get(key) : space.item(key), reply, space.wallMs)
   } else throw new ReplyError('ERR Command not allowed inside a transaction')
+}
+
+function carryOut(plan: HeadOperation | Steps, space: Space, reply: ReplyWriter): void {
+  if (typeof plan === 'function') return plan(space, reply)
+  const result = space.apply(plan.command)
+  if (result.type === 'refused' && result.code === 'WRONG_TYPE') throw new ReplyError(WRONG_TYPE)
+  if (result.type === 'refused' && plan.ifRefused !== undefined) plan.ifRefused(space, reply)
+  else plan.show(result, reply)
 }

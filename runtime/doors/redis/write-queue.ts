@@ -89,7 +89,7 @@ export class WriteQueue {
    * Whether an operation may follow those that are on their way. After one that may have to run on a
    * snapshot, only operations of that kind may follow: they wait for each other.
    */
-  takes(chain: ChainId, { succeeded }: HeadOperation): boolean {
+  takes(chain: ChainId, { ifRefused }: HeadOperation): boolean {
     const last = this.#slots.at(-1)
     if (last === undefined) return true
     const user = this.#user()
@@ -98,7 +98,7 @@ export class WriteQueue {
     return (
       last.chain === chain &&
       this.#slots.length < LIMITS.writesMax &&
-      (last.operation.succeeded === undefined) === (succeeded === undefined)
+      (last.operation.ifRefused === undefined) === (ifRefused === undefined)
     )
   }
 
@@ -108,7 +108,7 @@ export class WriteQueue {
     operation: HeadOperation,
     { chain, key }: { chain: ChainId; key: Key },
   ): void {
-    const kept = operation.succeeded === undefined ? null : args.keep()
+    const kept = operation.ifRefused === undefined ? null : args.keep()
     const slot: Slot = { command, operation, args: kept, key, chain, result: null, refusals: null }
     this.#slots.push(slot)
     const isRead = !isWrite(command)
@@ -166,7 +166,7 @@ export class WriteQueue {
   #show({ operation, args, key, command, chain }: Slot, result: WriteResult | Failure, reply: ReplyWriter) {
     if (result.type === 'failure') this.#door.refuse(reply, failureText(result, key, this.#door.topology))
     else if (result.type === 'refused' && result.code === 'WRONG_TYPE') this.#door.refuse(reply, WRONG_TYPE)
-    else if (args !== null && operation.succeeded?.(result) === false) return { command, args, chain }
+    else if (args !== null && result.type === 'refused') return { command, args, chain }
     else this.#door.answer(reply, () => operation.show(result, reply))
     return null
   }

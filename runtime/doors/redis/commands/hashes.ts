@@ -3,7 +3,7 @@
  */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY } from '../command.ts'
-import { addDecimals, int64, isInt64, latin1, textOf, toFloat, toInt64 } from '../numbers.ts'
+import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
@@ -47,11 +47,7 @@ function deleteFields(space: Space, args: Args, reply: ReplyWriter): void {
 function increment(space: Space, args: Args, reply: ReplyWriter): void {
   const by = int64(args, 3)
   const hash = opened(space, args)
-  const old = hash.get(args.text(2))
-  const number = old === null ? 0n : toInt64(textOf(old))
-  if (number === null) throw new ReplyError('ERR hash value is not an integer')
-  const sum = number + by
-  if (!isInt64(sum)) throw new ReplyError('ERR increment or decrement would overflow')
+  const sum = addToInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
   hash.set(args.text(2), latin1(sum.toString()))
   hash.close()
   reply.integer(sum)
@@ -61,11 +57,7 @@ function incrementFloat(space: Space, args: Args, reply: ReplyWriter): void {
   const by = args.text(3)
   if (Number.isNaN(toFloat(by))) throw new ReplyError(NOT_FLOAT)
   const hash = opened(space, args)
-  const old = hash.get(args.text(2))
-  const value = old === null ? '0' : textOf(old)
-  if (Number.isNaN(toFloat(value))) throw new ReplyError('ERR hash value is not a float')
-  const sum = addDecimals(value, by)
-  if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
+  const sum = addToDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
   hash.set(args.text(2), latin1(sum))
   hash.close()
   reply.text(sum)

@@ -2,7 +2,15 @@
 import { rootOf } from '../../../../protocol/collections.ts'
 import type { Versioned } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
-import { ALL_KEYS, type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
+import {
+  ALL_KEYS,
+  type Command,
+  type HeadOperation,
+  keyAt,
+  ONE_KEY,
+  type Steps,
+  TWO_KEYS,
+} from '../command.ts'
 import { areaOf } from '../databases.ts'
 import { encodingOf } from '../encodings.ts'
 import { integer } from '../numbers.ts'
@@ -17,29 +25,18 @@ const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
 const allKeys = (args: Args): Key[] => Array.from({ length: args.count - 1 }, (_, i) => keyAt(args, i + 1))
 
-const remove = (name: string): Command => ({
-  ...WRITE,
-  name,
-  arity: -2,
-  keys: ALL_KEYS,
-  summary: 'Deletes keys.',
-  head: (args) => {
-    if (args.count > 2) return null
+function remove(args: Args): HeadOperation | Steps {
+  if (args.count === 2)
     return {
       command: { type: 'delete', key: keyAt(args, 1), condition: null },
       show: (result, reply) => reply.integer(result.type === 'written' && result.version > 0 ? 1 : 0),
     }
-  },
-  run: (space, args, reply) => {
-    let count = 0
-    for (const key of new Set(allKeys(args))) {
-      if (space.item(key) === null) continue
-      space.delete(key)
-      count++
-    }
-    reply.integer(count)
-  },
-})
+  return (space, reply) => {
+    const found = [...new Set(allKeys(args))].filter((key) => space.item(key) !== null)
+    for (const key of found) space.delete(key)
+    reply.integer(found.length)
+  }
+}
 
 const count = (name: string): Command => ({
   ...READ,
@@ -57,20 +54,14 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
   arity: 2,
   keys: ONE_KEY,
   summary: 'Reads when a key expires.',
-  show: (value, reply, { wallMs }) => {
+  show: (value, reply, wallMs) => {
     if (value === null) reply.integer(-2)
     else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, wallMs))
   },
 })
 
-interface ExpireOptions {
-  readonly nx: boolean
-  readonly xx: boolean
-  readonly gt: boolean
-  readonly lt: boolean
-}
-
-function expireOptions(args: Args): ExpireOptions {
+/** Reads the options of EXPIRE. @returns whether they allow to replace one time of expiry by another. */
+function conditionIn(args: Args): (now: number, next: number) => boolean {
   const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
   for (const option of args.texts(3))
     if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
@@ -78,28 +69,19 @@ function expireOptions(args: Args): ExpireOptions {
   if (nx && (xx || gt || lt))
     throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
   if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
-  return { nx, xx, gt, lt }
+  // A key without a time to live (0) counts as one that expires last.
+  return (now, next) => (now === 0 ? !xx && !gt : !nx && !(gt && next <= now) && !(lt && next >= now))
 }
 
-const allows = ({ nx, xx, gt, lt }: ExpireOptions, now: number, next: number): boolean => {
-  const [current, wanted] = [now === 0 ? Number.POSITIVE_INFINITY : now, next]
-  if (nx && now !== 0) return false
-  if (xx && now === 0) return false
-  return !(gt && wanted <= current) && !(lt && wanted >= current)
-}
-
-const expire = (name: string, unitMs: number, relative: boolean): Command => {
-  const expiryOf = (args: Args, wallMs: number) => expiryAt(args, 2, { unitMs, relative }, { wallMs, name })
-  return {
-    ...WRITE,
-    name,
-    arity: -3,
-    keys: ONE_KEY,
-    summary: 'Sets the time to live of a key.',
-    head: (args, { wallMs }) => {
-      const expiry = expiryOf(args, wallMs)
-      if (args.count > 3) return null
-      const key = keyAt(args, 1)
+const expire = (name: string, unitMs: number, relative: boolean): Command => ({
+  ...WRITE,
+  name,
+  arity: -3,
+  keys: ONE_KEY,
+  summary: 'Sets the time to live of a key.',
+  plan: (args, wallMs) => {
+    const [key, expiry] = [keyAt(args, 1), expiryAt(args, 2, { unitMs, relative }, { wallMs, name })]
+    if (args.count === 3)
       return {
         command:
           expiry.type === 'span'
@@ -107,16 +89,15 @@ const expire = (name: string, unitMs: number, relative: boolean): Command => {
             : { type: 'expire', key, atWallMs: expiry.atWallMs },
         show: (result, reply) => reply.integer(result.type === 'written' ? 1 : 0),
       }
-    },
-    run: (space, args, reply, { wallMs }) => {
-      const [options, expiry, key] = [expireOptions(args), expiryOf(args, wallMs), keyAt(args, 1)]
+    const allows = conditionIn(args)
+    return (space, reply) => {
       const old = space.item(key)
-      const applies = old !== null && allows(options, old.expiresAtWallMs, momentOf(expiry, wallMs))
+      const applies = old !== null && allows(old.expiresAtWallMs, momentOf(expiry, wallMs))
       if (applies) space.expire(key, expiry)
       reply.integer(applies ? 1 : 0)
-    },
-  }
-}
+    }
+  },
+})
 
 function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
   const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
@@ -203,8 +184,8 @@ const showType = (value: Versioned | null, reply: ReplyWriter) =>
 const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyAt(args, 2)] : [])
 
 export const KEY_COMMANDS: readonly Command[] = [
-  remove('del'),
-  remove('unlink'),
+  { ...WRITE, name: 'del', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', plan: remove },
+  { ...WRITE, name: 'unlink', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', plan: remove },
   count('exists'),
   count('touch'),
   { ...READ, name: 'type', arity: 2, keys: ONE_KEY, summary: 'Reads the type of a value.', show: showType },

@@ -141,7 +141,7 @@ function checked(command: Command | null, args: Args, given: ReadonlySet<Key>, m
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!takes(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
-  const isOfStore = command.run !== undefined || command.head !== undefined || command.show !== undefined
+  const isOfStore = command.run !== undefined || command.plan !== undefined || command.show !== undefined
   if (command.flags.includes('noscript') || !isOfStore)
     throw new ReplyError('ERR This Redis command is not allowed from script')
   if ((isWrite(command) || isMessage(command)) && !mayWrite)

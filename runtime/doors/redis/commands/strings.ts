@@ -4,7 +4,7 @@ import { isRoot } from '../../../../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned, WriteResult } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { ALL_KEYS, type Command, type HeadOperation, keyAt, ONE_KEY, PAIRS, type Time } from '../command.ts'
+import { ALL_KEYS, type Command, type HeadOperation, keyAt, ONE_KEY, PAIRS, type Steps } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, TOO_LONG, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -21,30 +21,22 @@ const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
 
 const EMPTY = new Uint8Array(0)
 
-const showOk = (_: WriteResult, reply: ReplyWriter): void => reply.ok()
 const showOld = (result: WriteResult, reply: ReplyWriter): void =>
   reply.bulkOrNull(result.type === 'read-back' ? (result.reads[0]?.value ?? null) : null)
 const okIfWritten = (result: WriteResult, reply: ReplyWriter): void =>
   result.type === 'unmatched' ? reply.null() : reply.ok()
 
-/** SET with GET and a condition, which must not set anything if the key holds a collection. */
-function setAndGet(space: Space, args: Args, reply: ReplyWriter, { wallMs }: Time): void {
-  const { condition, expiry } = readSetOptions(args, 3, wallMs)
-  const key = keyAt(args, 1)
-  const old = space.get(key)
-  if (condition === null || holds(condition, old)) space.put(key, args.bytes(2), expiry)
-  reply.bulkOrNull(old?.value ?? null)
-}
-
-function set(args: Args, { wallMs }: Time): HeadOperation | null {
+function set(args: Args, wallMs: number): HeadOperation | Steps {
   const { condition, expiry, get } = readSetOptions(args, 3, wallMs)
   const [key, value] = [keyAt(args, 1), args.bytes(2)]
-  if (!get)
-    return {
-      command: { type: 'put', key, value, expiry, condition },
-      show: condition === null ? showOk : okIfWritten,
-    }
-  return condition === null ? { command: { type: 'get-and-set', key, value, expiry }, show: showOld } : null
+  if (!get) return { command: { type: 'put', key, value, expiry, condition }, show: okIfWritten }
+  if (condition === null) return { command: { type: 'get-and-set', key, value, expiry }, show: showOld }
+  // No operation of the chain has a condition and also refuses a key that holds a collection.
+  return (space, reply) => {
+    const old = space.get(key)
+    if (holds(condition, old)) space.put(key, value, expiry)
+    showValue(old, reply)
+  }
 }
 
 const setIfAbsent = (args: Args): HeadOperation => ({
@@ -64,10 +56,10 @@ const setWithTime = (name: string, unitMs: number): Command => ({
   name,
   arity: 4,
   summary: 'Sets a value and its time to live.',
-  head: (args, { wallMs }) => {
+  plan: (args, wallMs) => {
     const expiry = positiveExpiry(args, 2, { unitMs, relative: true }, { wallMs, name })
     const [key, value] = [keyAt(args, 1), args.bytes(3)]
-    return { command: { type: 'put', key, value, expiry, condition: null }, show: showOk }
+    return { command: { type: 'put', key, value, expiry, condition: null }, show: okIfWritten }
   },
 })
 
@@ -89,7 +81,7 @@ function putAll(args: Args, name: string): Mutation[] {
 
 const setAll = (args: Args): HeadOperation => ({
   command: { type: 'transaction', compares: [], reads: [], writes: putAll(args, 'mset') },
-  show: showOk,
+  show: okIfWritten,
 })
 
 function setAllIfAbsent(args: Args): HeadOperation {
@@ -126,12 +118,12 @@ function setRange(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(value.length)
 }
 
-function getWithExpiry(space: Space, args: Args, reply: ReplyWriter, { wallMs }: Time): void {
+function getWithExpiry(space: Space, args: Args, reply: ReplyWriter): void {
   const key = keyAt(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   let expiry: Expiry | null = null
   if (option === 'PERSIST' && args.count === 3) expiry = NEVER
-  else if (option !== '') expiry = readSetOptions(args, 2, wallMs, 'getex').expiry
+  else if (option !== '') expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
   const old = space.get(key)
   if (old === null) return reply.null()
   reply.bulk(old.value)
@@ -166,8 +158,8 @@ export const STRING_COMMANDS: readonly Command[] = [
   { ...READ, name: 'mget', arity: -2, keys: ALL_KEYS, summary: 'Reads values at one moment.', run: getAll },
   { ...RANGE, name: 'getrange', run: getRange },
   { ...RANGE, name: 'substr', run: getRange },
-  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', head: set, run: setAndGet },
-  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', head: setIfAbsent },
+  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', plan: set },
+  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', plan: setIfAbsent },
   setWithTime('setex', 1000),
   setWithTime('psetex', 1),
   {
@@ -175,25 +167,25 @@ export const STRING_COMMANDS: readonly Command[] = [
     name: 'getset',
     arity: 3,
     summary: 'Sets a value and reads the one before.',
-    head: (args) => replace(args, args.bytes(2)),
+    plan: (args) => replace(args, args.bytes(2)),
   },
   {
     ...TAKE,
     name: 'getdel',
     arity: 2,
     summary: 'Reads a value and deletes it.',
-    head: (args) => replace(args, null),
+    plan: (args) => replace(args, null),
   },
   { ...TAKE, name: 'getex', arity: -2, summary: 'Reads a value, sets its expiry.', run: getWithExpiry },
-  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', head: setAll },
+  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', plan: setAll },
   {
     ...WRITE,
     name: 'msetnx',
     arity: -3,
     keys: PAIRS,
     summary: 'Sets several values if none of them exists.',
-    head: setAllIfAbsent,
+    plan: setAllIfAbsent,
   },
-  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', head: append },
+  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', plan: append },
   { ...WRITE, name: 'setrange', arity: 4, summary: 'Overwrites a part of a value.', run: setRange },
 ]
