@@ -97,6 +97,13 @@ export function fullName({ name, subcommands = [] }: Command, args: Args): strin
 
 export const keyAt = (args: Args, index: number): Key => asKey(args.area + args.text(index))
 
+/** Reads so many keys from a position on. Default: all arguments that are left. */
+export function keysFrom(args: Args, first: number, count = args.count - first): Key[] {
+  const keys: Key[] = []
+  for (let i = first; i < first + count; i++) keys.push(keyAt(args, i))
+  return keys
+}
+
 export const ONE_KEY = { first: 1, last: 1, step: 1 }
 export const TWO_KEYS = { first: 1, last: 2, step: 1 }
 export const ALL_KEYS = { first: 1, last: -1, step: 1 }

@@ -474,7 +474,6 @@ export class Connection extends ClientState implements Session {
     this.#replies = 'all'
     this.readOnly = false
     this.area = areaOf(0)
-    this.tracking = null
     this.door.tracking.end(this)
     this.principal = this.door.access.initial
     this.door.channels.forget(this)

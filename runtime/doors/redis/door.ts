@@ -86,6 +86,7 @@ export class Door implements Host {
   readonly runTransaction = runTransaction
   readonly reply = new ReplyWriter()
   inputBytes = 0
+  readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
   /** There are no users, so every request is allowed without a check. */
   readonly #isOpen: boolean
@@ -109,7 +110,6 @@ export class Door implements Host {
   #nextId = 1
   /** Whether this server has known, at any time, which server serves each slot. */
   #knowsCluster = false
-  #settings: Settings = new Map()
 
   constructor(options: RedisDoorOptions) {
     this.#options = options
@@ -138,6 +138,7 @@ export class Door implements Host {
     this.#isOpen = this.access === OPEN_ACCESS
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
+    this.onProtocolError = options.onProtocolError
     this.onBug = options.onBug
     const createServer = (follows: boolean) =>
       createSocketServer({
@@ -151,12 +152,11 @@ export class Door implements Host {
   }
 
   async listen(): Promise<void> {
-    const { host, port: wanted, replicaPort } = this.#options
+    const { host, port, replicaPort } = this.#options
     const onError = (error: Error) => this.onProtocolError('listener', error.message)
-    const { port } = await listen(this.#server, { host, port: wanted }, onError)
+    await listen(this.#server, { host, port }, onError)
     if (this.#replicaServer !== null)
       await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
-    this.#settings = settingsOf(port, host)
   }
 
   get port(): number {
@@ -169,12 +169,8 @@ export class Door implements Host {
   }
 
   get settings(): Settings {
-    const databases = String(this.proxies ? DATABASES : 1)
-    return new Map([
-      ...this.#settings,
-      ['databases', databases],
-      ['notify-keyspace-events', this.events.classes],
-    ])
+    const databases = this.proxies ? DATABASES : 1
+    return settingsOf({ host: this.#options.host, port: this.port, databases, events: this.events.classes })
   }
 
   get sessions(): Iterable<Connection> {
@@ -233,10 +229,6 @@ export class Door implements Host {
     this.tracking.end(connection)
     this.#connections.delete(connection.id)
     this.#woken.delete(connection)
-  }
-
-  onProtocolError(remote: string, reason: string): void {
-    this.#options.onProtocolError(remote, reason)
   }
 
   /**

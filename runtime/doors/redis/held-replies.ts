@@ -1,5 +1,4 @@
 import type { Failure, ReadResult } from '../../../protocol/commands.ts'
-import { ReplyError } from './reply-error.ts'
 
 /**
  * Counts the memory for replies that cannot be sent yet, of all connections together: values that were read,
@@ -22,17 +21,14 @@ export class HeldReplies {
     return new Holding(this)
   }
 
-  /** @throws {ReplyError} the limit would be exceeded. Nothing is added then. */
-  add(bytes: number): void {
-    if (this.#bytes + bytes > this.#bytesMax)
-      throw new ReplyError(
-        `OOM the replies of all clients together have more than ${this.#bytesMax} bytes; try again later`,
-      )
+  /** Counts more bytes, or fewer. @returns a failure if that would exceed the limit; then nothing changes. */
+  add(bytes: number): Failure | null {
+    if (this.#bytes + bytes > this.#bytesMax) {
+      const message = `OOM the replies of all clients together have more than ${this.#bytesMax} bytes; try again later`
+      return { type: 'failure', code: 'OVERLOADED', message }
+    }
     this.#bytes += bytes
-  }
-
-  release(bytes: number): void {
-    this.#bytes -= bytes
+    return null
   }
 }
 
@@ -45,26 +41,17 @@ export class Holding {
     this.#all = all
   }
 
-  /** Replaces the size that this request holds. @throws {ReplyError} all requests would hold too much. */
-  hold(bytes: number): void {
-    this.#all.add(bytes - this.#bytes)
-    this.#bytes = bytes
-  }
-
   /** Holds the values of a read. Many reads may be answered at once. @returns a failure if it is too much. */
   values(result: ReadResult | Failure): ReadResult | Failure {
     if (result.type !== 'values') return result
-    try {
-      this.hold(result.values.reduce((sum, value) => sum + (value?.value.length ?? 0), 0))
-      return result
-    } catch (error) {
-      if (!(error instanceof ReplyError)) throw error
-      return { type: 'failure', code: 'OVERLOADED', message: error.message }
-    }
+    const bytes = result.values.reduce((sum, value) => sum + (value?.value.length ?? 0), 0)
+    const failure = this.#all.add(bytes - this.#bytes)
+    if (failure === null) this.#bytes = bytes
+    return failure ?? result
   }
 
   end(): void {
-    this.#all.release(this.#bytes)
+    this.#all.add(-this.#bytes)
     this.#bytes = 0
   }
 }

@@ -5,6 +5,7 @@
  */
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { sharedInterpreter } from './lua/interpreter.ts'
+import { SCRIPT_FLAGS } from './lua/shebang.ts'
 import { ReplyError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { RequestReader, splitLine } from './request-reader.ts'
@@ -42,7 +43,6 @@ const CODE_BYTES_MAX = 512 * 1024
 const NAME = /^[A-Za-z0-9_]+$/
 const WRONG_NAME =
   'Library names can only contain letters, numbers, or underscores(_) and must be at least one character long'
-const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
 
 /** The libraries that this process knows. */
 let known: Libraries = new Map()
@@ -185,7 +185,7 @@ function functionsIn(library: string, code: string): readonly LibraryFunction[] 
     if (!NAME.test(name)) refuse(WRONG_NAME)
     if (functions.some((other) => other.name === name)) refuse('Function already exists in the library')
     const given = flags === '' ? [] : flags.split(',')
-    if (given.some((flag) => !FLAGS.includes(flag))) refuse('unknown flag given')
+    if (given.some((flag) => !SCRIPT_FLAGS.some((known) => known === flag))) refuse('unknown flag given')
     functions.push({ name, description, flags: given })
   }
   if (functions.length === 0) throw new ReplyError('ERR No functions registered')

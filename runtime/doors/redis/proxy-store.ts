@@ -28,6 +28,8 @@ import type { TlsSource } from '../../../transport/tls-options.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ReadDone, RedisStore, WriteDone } from './store.ts'
 
+type Request = Parameters<Engine['submit']>[0]
+
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
 
@@ -124,23 +126,10 @@ export class ProxyStore implements RedisStore {
     done: (result: Result | Failure) => void,
   ): void {
     const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
-    this.#withEngine((engine) => {
-      const place = placeOf(chain, command)
-      const consistency = { type: 'strong' as const }
-      engine.submit(
-        {
-          id: engine.newId(),
-          type: 'read',
-          place,
-          command,
-          consistency,
-          policy: 'spread',
-          bytes,
-          timeoutMs: TIMEOUT_MS,
-        },
-        { done: (result) => done(result as Result), failed: (error) => done(failureOf(error)) },
-      )
-    }, done)
+    const place = placeOf(chain, command)
+    const consistency = { type: 'strong' } as const
+    const request = { type: 'read', place, command, consistency, policy: 'spread', bytes } as const
+    this.#submit((id) => ({ ...request, id, timeoutMs: TIMEOUT_MS }), done)
   }
 
   #writeElsewhere(chain: ChainId, command: WriteCommand, onEnd: WriteDone): void {
@@ -150,28 +139,22 @@ export class ProxyStore implements RedisStore {
       onEnd(result)
     }
     count(1)
-    this.#withEngine((engine) => {
-      engine.submit(
-        {
-          id: engine.newId(),
-          type: 'write',
-          place: placeOf(chain, command),
-          command,
-          bytes: 64 + bytesOfCommand(command),
-          timeoutMs: TIMEOUT_MS,
-        },
-        { done: (result) => done(result as WriteResult), failed: (error) => done(failureOf(error)) },
-      )
-    }, done)
+    const [place, bytes] = [placeOf(chain, command), 64 + bytesOfCommand(command)]
+    this.#submit((id) => ({ id, type: 'write', place, command, bytes, timeoutMs: TIMEOUT_MS }), done)
   }
 
-  /** Calls `use` with the client. The order of calls is kept, and so that of a connection's requests. */
-  #withEngine(use: (engine: Engine) => void, refused: (failure: Failure) => void): void {
+  /** Gives a request to the client. The order of calls is kept, and so that of a connection's requests. */
+  #submit<Result>(request: (id: Request['id']) => Request, done: (result: Result | Failure) => void): void {
+    const use = (engine: Engine) =>
+      engine.submit(request(engine.newId()), {
+        done: (result) => done(result as Result),
+        failed: (error) => done(failureOf(error)),
+      })
     this.#engine ??= this.#open()
     this.#engine.then(use, (error: unknown) => {
       this.#engine = null
       const reason = error instanceof Error ? error.message : String(error)
-      refused({ type: 'failure', code: 'OVERLOADED', message: `no other server can be reached: ${reason}` })
+      done({ type: 'failure', code: 'OVERLOADED', message: `no other server can be reached: ${reason}` })
     })
   }
 
@@ -190,15 +173,8 @@ export class ProxyStore implements RedisStore {
     })
     const engine = new Engine({ state, bootstrap })
     const { events } = engine
-    const proof = credentials === null ? {} : { credentials }
-    const opened = await openClientTransport({
-      transport,
-      self,
-      cluster,
-      events,
-      ...proof,
-      ...(tls && { tls }),
-    })
+    const security = { ...(credentials && { credentials }), ...(tls && { tls }) }
+    const opened = await openClientTransport({ transport, self, cluster, events, ...security })
     try {
       if (await engine.start(opened, CONNECT_TIMEOUT_MS)) return engine
       throw new Error('this server has not told of any chain')

@@ -59,14 +59,15 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
 const byHash = new Map<number, SessionCommand>()
 const LOWER = 0x20
 
-const hashOf = (byte: (i: number) => number, length: number): number => {
+function hashOf(buffer: Buffer, start: number, length: number): number {
   let hash = length
-  for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + (byte(i) | LOWER)) | 0
+  for (let i = 0; i < length && i < 32; i++)
+    hash = (Math.imul(hash, 31) + ((buffer[start + i] ?? 0) | LOWER)) | 0
   return hash
 }
 
 for (const command of COMMANDS.values()) {
-  const hash = hashOf((i) => command.name.charCodeAt(i), command.name.length)
+  const hash = hashOf(Buffer.from(command.name), 0, command.name.length)
   if (byHash.has(hash)) throw new Error(`${command.name} and ${byHash.get(hash)?.name} have one hash`)
   byHash.set(hash, command)
 }
@@ -88,10 +89,7 @@ export function findCommand(args: Args): SessionCommand | null {
   const { buffer } = args
   const start = args.starts[0] ?? 0
   const length = args.length(0)
-  let hash = length
-  for (let i = 0; i < length && i < 32; i++)
-    hash = (Math.imul(hash, 31) + ((buffer[start + i] ?? 0) | LOWER)) | 0
-  const command = byHash.get(hash)
+  const command = byHash.get(hashOf(buffer, start, length))
   return command?.name.length === length && isNamed(command.name, buffer, start) ? command : null
 }
 

@@ -198,6 +198,22 @@ export class ReplyWriter {
     for (const text of texts) this.text(text)
   }
 
+  textOrNull(text: string | null | undefined): void {
+    if (text === null || text === undefined) this.null()
+    else this.text(text)
+  }
+
+  textSet(texts: readonly string[]): void {
+    this.set(texts.length)
+    for (const text of texts) this.text(text)
+  }
+
+  /** Writes an array or a set of simple strings. */
+  lines(lines: readonly string[], form: 'array' | 'set' = 'array'): void {
+    this[form](lines.length)
+    for (const line of lines) this.simple(line)
+  }
+
   /** Writes a whole map. */
   fields(fields: Readonly<Record<string, Field>>): void {
     this.map(Object.keys(fields).length)

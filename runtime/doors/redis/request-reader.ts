@@ -190,10 +190,7 @@ export class RequestReader {
    */
   next(): boolean {
     while (this.#at < this.#end || this.#bulk === 0) {
-      if (this.#missing > 0) {
-        if (!this.#arguments()) return false
-        return this.#finish()
-      }
+      if (this.#missing > 0) return this.#arguments() && this.#finish()
       if (this.#complete) {
         this.#complete = false
         this.args.clear()
@@ -308,11 +305,10 @@ export class RequestReader {
 
   #line(): boolean {
     const newline = this.#buffer.indexOf(LF, this.#at)
-    if (newline < 0 || newline >= this.#end) {
-      if (this.#end - this.#at > LINE_BYTES_MAX) throw new RequestError('too big inline request')
-      return false
-    }
-    if (newline - this.#at > LINE_BYTES_MAX) throw new RequestError('too big inline request')
+    const isWhole = newline >= 0 && newline < this.#end
+    if ((isWhole ? newline : this.#end) - this.#at > LINE_BYTES_MAX)
+      throw new RequestError('too big inline request')
+    if (!isWhole) return false
     const end = newline > this.#at && this.#buffer[newline - 1] === CR ? newline - 1 : newline
     const words = splitLine(this.#buffer.toString('latin1', this.#at, end))
     if (words === null) throw new RequestError('unbalanced quotes in request')

@@ -55,24 +55,29 @@ export const LIMITS = {
   queuedBytesMax: 16 * 1024 * 1024,
 } as const
 
-export function settingsOf(port: number, host: string): Settings {
+export function settingsOf(door: {
+  host: string
+  port: number
+  databases: number
+  events: string
+}): Settings {
   return new Map<string, string>([
     ['appendonly', 'yes'],
     ['appendfsync', 'always'],
-    ['bind', host],
+    ['bind', door.host],
     [
       'client-output-buffer-limit',
       `normal ${LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${LIMITS.outputBytesMax} 0 0`,
     ],
     ['client-query-buffer-limit', String(LIMITS.requestBytesMax)],
     ['cluster-enabled', 'yes'],
-    ['databases', ''], // filled in by the door
+    ['databases', String(door.databases)],
     ['lfu-log-factor', '10'],
     ['maxclients', String(LIMITS.connectionsMax)],
     ['maxmemory', '0'],
     ['maxmemory-policy', 'noeviction'],
-    ['notify-keyspace-events', ''], // filled in by the door
-    ['port', String(port)],
+    ['notify-keyspace-events', door.events],
+    ['port', String(door.port)],
     ['proto-max-bulk-len', String(LIMITS.bulkBytesMax)],
     ['save', ''],
     ['slowlog-log-slower-than', '-1'],

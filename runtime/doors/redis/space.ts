@@ -284,14 +284,10 @@ export class Space {
   get mutations(): Mutation[] {
     const mutations: Mutation[] = []
     for (const [key, now] of this.#changed) {
-      if (now !== null)
-        mutations.push({
-          type: 'put',
-          key,
-          value: now.value,
-          expiry: { type: 'set', atWallMs: now.expiresAtWallMs },
-        })
-      else if (this.#state.newest(key) !== null) mutations.push({ type: 'delete', key })
+      if (now !== null) {
+        const expiry = { type: 'set', atWallMs: now.expiresAtWallMs } as const
+        mutations.push({ type: 'put', key, value: now.value, expiry })
+      } else if (this.#state.newest(key) !== null) mutations.push({ type: 'delete', key })
     }
     return mutations
   }

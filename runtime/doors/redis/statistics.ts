@@ -21,16 +21,6 @@ export class Statistics {
   }
 
   reset(): void {
-    this.connectionsReceived = 0
-    this.connectionsRejected = 0
-    this.commands = 0
-    this.errors = 0
-    this.inputBytes = 0
-    this.outputBytes = 0
-    this.hits = 0
-    this.misses = 0
-    this.redirections = 0
-    this.protocolErrors = 0
-    this.errorCodes.clear()
+    Object.assign(this, new Statistics())
   }
 }

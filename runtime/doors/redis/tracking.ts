@@ -116,6 +116,7 @@ export class Tracking {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     reader.client = null
+    client.tracking = null
     this.#prefixShares.leave(reader.owner, reader.prefixBytes)
     this.#clients.delete(client)
     this.#broadcasts.delete(client)

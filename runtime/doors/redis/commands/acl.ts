@@ -5,11 +5,10 @@ import { checkArity } from '../command.ts'
 import { int64 } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { Session, SessionCommand } from '../session.ts'
+import type { Now, Session, SessionCommand } from '../session.ts'
 import { CATEGORIES, categoriesOf } from './categories.ts'
-import { byName, type Subcommands } from './container.ts'
+import { container, refusing, type Subcommands, sayNone } from './container.ts'
 
 const GENERATED_BITS = 256
 const GENERATED_BITS_MAX = 4096
@@ -48,24 +47,21 @@ function userNamed(session: Session, name: string): Principal | null {
   return session.door.access.users().find((user) => user.name === name) ?? null
 }
 
-function getUser(session: Session, args: Args, reply: ReplyWriter): void {
+const getUser: Now = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
   const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
   const flags = ['on', ...(session.door.access.initial === null ? [] : flagsOf(user.name))]
   reply.map(6)
   reply.text('flags')
-  reply.set(flags.length)
-  for (const flag of flags) reply.text(flag)
-  reply.text('passwords')
-  reply.array(0)
-  reply.pairs({ ...first })
+  reply.textSet(flags)
+  reply.pairs({ passwords: [], ...first })
   reply.text('selectors')
   reply.array(others.length)
   for (const rule of others) reply.fields({ ...rule })
 }
 
-function dryRun(session: Session, args: Args, reply: ReplyWriter): void {
+const dryRun: Now = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
   const name = args.text(3)
@@ -78,7 +74,7 @@ function dryRun(session: Session, args: Args, reply: ReplyWriter): void {
   else reply.text(refusal.dryRun)
 }
 
-function categories({ door }: Session, args: Args, reply: ReplyWriter): void {
+const categories: Now = ({ door }, args, reply) => {
   if (args.count === 2) return reply.texts(CATEGORIES)
   const wanted = args.lower(2)
   if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
@@ -87,7 +83,7 @@ function categories({ door }: Session, args: Args, reply: ReplyWriter): void {
 }
 
 /** Makes a random password, for `catenary user add --password-file -` for example. */
-function generate(_: Session, args: Args, reply: ReplyWriter): void {
+const generate: Now = (_, args, reply) => {
   const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
@@ -97,12 +93,7 @@ function generate(_: Session, args: Args, reply: ReplyWriter): void {
   reply.text(randomBytes(digits).toString('hex').slice(0, digits))
 }
 
-const keptElsewhere = {
-  arity: -2,
-  now: (): never => {
-    throw new ReplyError('ERR users are kept by the coordinators: see `catenary user --help`')
-  },
-}
+const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')
 
 const ACL: Subcommands = {
   whoami: { arity: 2, now: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
@@ -112,7 +103,7 @@ const ACL: Subcommands = {
   cat: { arity: -2, now: categories },
   dryrun: { arity: -4, now: dryRun },
   genpass: { arity: -2, now: generate },
-  log: { arity: -2, now: (_, __, reply) => reply.array(0) },
+  log: { arity: -2, now: sayNone },
   setuser: keptElsewhere,
   deluser: keptElsewhere,
   load: keptElsewhere,
@@ -121,12 +112,9 @@ const ACL: Subcommands = {
 
 export const ACL_COMMANDS: readonly SessionCommand[] = [
   {
-    name: 'acl',
-    arity: -2,
+    ...container('acl', ACL),
     flags: ['admin', 'noscript', 'loading', 'stale'],
     group: 'server',
     summary: 'Users, and who this is.',
-    subcommands: Object.keys(ACL),
-    now: byName('acl', ACL),
   },
 ]

@@ -1,11 +1,11 @@
 /** BITFIELD: integers of 1 to 64 bits at any place in a value. */
 import { VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { type Command, keyAt, ONE_KEY } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { int64, toInt64 } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { KEEP, type Space } from '../space.ts'
+import { KEEP } from '../space.ts'
+import { bitAt } from './bits.ts'
 
 const EMPTY = new Uint8Array(0)
 const OVERFLOWS = ['WRAP', 'SAT', 'FAIL'] as const
@@ -70,8 +70,7 @@ function stepsOf(args: Args): readonly Step[] {
 
 function read(value: Uint8Array, { isSigned, bits, at }: Field): bigint {
   let number = 0n
-  for (let bit = at; bit < at + bits; bit++)
-    number = (number << 1n) | BigInt(((value[bit >> 3] ?? 0) >> (7 - (bit & 7))) & 1)
+  for (let bit = at; bit < at + bits; bit++) number = (number << 1n) | BigInt(bitAt(value, bit))
   return isSigned ? BigInt.asIntN(bits, number) : number
 }
 
@@ -95,7 +94,7 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 }
 
 /** Does the steps in their order, each on what those before it have left. */
-function bitField(space: Space, args: Args, reply: ReplyWriter): void {
+const bitField: Run = (space, args, reply) => {
   const steps = stepsOf(args)
   const key = keyAt(args, 1)
   const before = space.get(key)?.value ?? EMPTY

@@ -1,17 +1,16 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
 import { VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { type Command, keyAt, ONE_KEY } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { KEEP, NEVER, type Space } from '../space.ts'
+import { KEEP, NEVER } from '../space.ts'
 
 const EMPTY = new Uint8Array(0)
 /** The limit of Redis. */
 const OFFSET_MAX = 2 ** 32 - 1
 
-const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
+export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
 
 function offsetAt(args: Args, most: number): number {
   const offset = toInt64(args.text(2))
@@ -19,7 +18,7 @@ function offsetAt(args: Args, most: number): number {
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
-function setBit(space: Space, args: Args, reply: ReplyWriter): void {
+const setBit: Run = (space, args, reply) => {
   const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
@@ -57,7 +56,7 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
 /** Number of set bits for each value of a byte. */
 const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
-function bitCount(space: Space, args: Args, reply: ReplyWriter): void {
+const bitCount: Run = (space, args, reply) => {
   const value = space.get(keyAt(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) syntaxError()
@@ -72,7 +71,7 @@ function bitCount(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(count)
 }
 
-function bitPosition(space: Space, args: Args, reply: ReplyWriter): void {
+const bitPosition: Run = (space, args, reply) => {
   const wanted = integer(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
   const value = space.get(keyAt(args, 1))?.value ?? null
@@ -95,7 +94,7 @@ const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   XOR: (a, b) => a ^ b,
 }
 
-function bitOperation(space: Space, args: Args, reply: ReplyWriter): void {
+const bitOperation: Run = (space, args, reply) => {
   const name = args.upper(1)
   const operation = OPERATIONS[name]
   if (operation === undefined && name !== 'NOT') syntaxError()

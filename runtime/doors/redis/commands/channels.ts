@@ -2,14 +2,13 @@
 import { asKey } from '../../../../protocol/ids.ts'
 import { messageBytes } from '../channels.ts'
 import type { Kind } from '../client-state.ts'
+import type { Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
 import { mayHear, mayPublish } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
 import type { DoorServices, Session, SessionCommand } from '../session.ts'
-import type { Space } from '../space.ts'
-import { byName, type Subcommands } from './container.ts'
+import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
 const SUBSCRIPTIONS_MAX = 10_000
@@ -18,8 +17,7 @@ function confirm(session: Session, word: string, name: string | null, kind: Kind
   const { channels, patterns, shardChannels } = session.subscriptions
   reply.push(3)
   reply.text(word)
-  if (name === null) reply.null()
-  else reply.text(name)
+  reply.textOrNull(name)
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
 
@@ -68,17 +66,17 @@ const mayKnow = ({ principal }: Session, kind: Kind, name: string): boolean =>
 const heardBy = (session: Session, kind: Kind): string[] =>
   session.door.channels.names(kind).filter((name) => mayKnow(session, kind, name))
 
-const listed = (kind: Kind) => ({
+const listed = (kind: Kind): Subcommand => ({
   arity: -2,
-  now: (session: Session, args: Args, reply: ReplyWriter) => {
+  now: (session, args, reply) => {
     const pattern = args.count > 2 ? patternAt(args, 2) : '*'
     reply.texts(heardBy(session, kind).filter((name) => matchesGlob(pattern, name)))
   },
 })
 
-const counted = (kind: Kind) => ({
+const counted = (kind: Kind): Subcommand => ({
   arity: -2,
-  now: (session: Session, args: Args, reply: ReplyWriter) => {
+  now: (session, args, reply) => {
     const names = args.texts(2)
     reply.array(2 * names.length)
     for (const name of names) {
@@ -101,8 +99,8 @@ const PUBSUB: Subcommands = {
  * and the answer is 0.
  */
 const publishLater =
-  (kind: 'channels' | 'shardChannels') =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
+  (kind: 'channels' | 'shardChannels'): Run =>
+  (space, args, reply) => {
     const channel = args.text(1)
     if (space.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
     if (!mayPublish(space.user, channel))
@@ -141,12 +139,9 @@ export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
     run: publishLater('shardChannels'),
   },
   {
-    name: 'pubsub',
-    arity: -2,
+    ...container('pubsub', PUBSUB),
     flags: ['pubsub', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Shows the subscriptions at this server.',
-    subcommands: Object.keys(PUBSUB),
-    now: byName('pubsub', PUBSUB),
   },
 ]

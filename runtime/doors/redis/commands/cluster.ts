@@ -4,9 +4,9 @@ import { SLOT_COUNT, type SlotRange, slotOf } from '../../../../protocol/slots.t
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Session, SessionCommand } from '../session.ts'
+import type { Answer, Now, Session, SessionCommand } from '../session.ts'
 import type { ClusterNode, Seat } from '../topology.ts'
-import { byName, type Subcommands } from './container.ts'
+import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
 import { linesOf } from './information.ts'
 import { keysInSlot } from './scanning.ts'
 
@@ -21,7 +21,7 @@ function saySeat({ id, address }: Seat, reply: ReplyWriter): void {
   reply.array(0)
 }
 
-function slots({ door: { topology } }: Session, _: Args, reply: ReplyWriter): void {
+const slots: Now = ({ door: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
     const seats = topology.seatsOf(config)
     const headKnown = seats[0]?.server === config.members[0]?.server
@@ -37,7 +37,7 @@ function slots({ door: { topology } }: Session, _: Args, reply: ReplyWriter): vo
   }
 }
 
-function shards(session: Session, _: Args, reply: ReplyWriter): void {
+const shards: Now = (session, _, reply) => {
   const { topology, store } = session.door
   const { routes } = topology
   reply.array(routes.length)
@@ -100,7 +100,7 @@ function information({ door: { topology } }: Session): string {
   })
 }
 
-function replicasOf(session: Session, args: Args, reply: ReplyWriter): void {
+const replicasOf: Now = (session, args, reply) => {
   const { nodes } = session.door.topology
   const master = nodes.find(({ id }) => id === args.text(2))
   if (master === undefined) throw new ReplyError(`ERR Unknown node ${args.text(2)}`)
@@ -110,14 +110,10 @@ function replicasOf(session: Session, args: Args, reply: ReplyWriter): void {
   for (const node of replicas) reply.unicode(nodeLine(session, node))
 }
 
-const byManager = {
-  arity: -2,
-  now: (): never => {
-    throw new ReplyError(
-      'ERR the configuration manager decides about members and slots: use `catenary slots move`, `catenary rebalance`, `catenary scale` or `catenary chain`',
-    )
-  },
-}
+const byManager = refusing(
+  -2,
+  'ERR the configuration manager decides about members and slots: use `catenary slots move`, `catenary rebalance`, `catenary scale` or `catenary chain`',
+)
 
 const OF_MANAGER = [
   ...['meet', 'forget', 'addslots', 'addslotsrange', 'delslots', 'delslotsrange', 'flushslots', 'setslot'],
@@ -140,21 +136,17 @@ const CLUSTER: Subcommands = {
   },
   replicas: { arity: 3, now: replicasOf },
   slaves: { arity: 3, now: replicasOf },
-  links: { arity: 2, now: (_, __, reply) => reply.array(0) },
-  'count-failure-reports': { arity: 3, now: (_, __, reply) => reply.integer(0) },
+  links: { arity: 2, now: sayNone },
+  'count-failure-reports': { arity: 3, now: sayZero },
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
-}
-
-/** COUNTKEYSINSLOT and GETKEYSINSLOT, which read all keys. */
-async function inSlot(session: Session, args: Args): Promise<Answer> {
-  const counts = args.lower(1) === 'countkeysinslot'
-  const keys = await keysInSlot(session, args)
-  return (reply) => (counts ? reply.integer(keys.length) : reply.texts(keys))
 }
 
 async function cluster(session: Session, args: Args): Promise<Answer> {
   const wanted = `${args.lower(1)} ${args.count}`
-  if (wanted === 'countkeysinslot 3' || wanted === 'getkeysinslot 4') return inSlot(session, args)
+  if (wanted === 'countkeysinslot 3' || wanted === 'getkeysinslot 4') {
+    const keys = await keysInSlot(session, args)
+    return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
+  }
   return (reply) => session.door.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply))
 }
 

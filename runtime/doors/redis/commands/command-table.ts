@@ -1,46 +1,38 @@
 /** COMMAND, by which clients learn about the commands of this server. */
 import { type Command, keysOf, takes } from '../command.ts'
 import { matchesGlob } from '../glob.ts'
-import { ReplyError } from '../reply-error.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { DoorServices, Session, SessionCommand } from '../session.ts'
+import type { DoorServices, Now, Session, SessionCommand } from '../session.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
 function describe(command: Command, reply: ReplyWriter): void {
-  const { name, arity, flags, keys } = command
+  const { name, arity, flags, keys, group, summary, subcommands = [] } = command
   reply.array(10)
   reply.text(name)
   reply.integer(arity)
-  const shown = command.keysOf === undefined ? flags : [...flags, 'movablekeys']
-  reply.set(shown.length)
-  for (const flag of shown) reply.simple(flag)
+  reply.lines(command.keysOf === undefined ? flags : [...flags, 'movablekeys'], 'set')
   const movable =
     command.keysOf === undefined ? { first: 0, last: 0, step: 0 } : { first: 2, last: 2, step: 1 }
   const { first, last, step } = keys ?? movable
   reply.integer(first)
   reply.integer(last)
   reply.integer(step)
-  const categories = categoriesOf(command)
-  reply.set(categories.length)
-  for (const category of categories) reply.simple(category)
+  reply.lines(categoriesOf(command), 'set')
   reply.array(0) // tips
   reply.array(0) // key specifications
-  reply.array(command.subcommands?.length ?? 0)
-  for (const subcommand of command.subcommands ?? []) describeSubcommand(command, subcommand, reply)
-}
-
-function describeSubcommand(command: Command, subcommand: string, reply: ReplyWriter): void {
-  const { flags, group, summary } = command
-  describe({ name: `${command.name}|${subcommand}`, arity: -2, flags, group, summary }, reply)
+  reply.array(subcommands.length)
+  for (const each of subcommands)
+    describe({ name: `${name}|${each}`, arity: -2, flags, group, summary }, reply)
 }
 
 /** The names that a request asks for; all names if it gives none. */
 const namesIn = (args: Args, { commands }: DoorServices): string[] =>
   args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 
-function information({ door }: Session, args: Args, reply: ReplyWriter): void {
+const information: Now = ({ door }, args, reply) => {
   const names = namesIn(args, door)
   reply.array(names.length)
   for (const name of names) {
@@ -50,7 +42,7 @@ function information({ door }: Session, args: Args, reply: ReplyWriter): void {
   }
 }
 
-function documents({ door }: Session, args: Args, reply: ReplyWriter): void {
+const documents: Now = ({ door }, args, reply) => {
   const names = namesIn(args, door)
   const known = names.flatMap((name) => door.commands.get(name) ?? [])
   reply.map(known.length)
@@ -60,7 +52,7 @@ function documents({ door }: Session, args: Args, reply: ReplyWriter): void {
   }
 }
 
-function list({ door }: Session, args: Args, reply: ReplyWriter): void {
+const list: Now = ({ door }, args, reply) => {
   const filters: Readonly<Record<string, (command: Command, value: string) => boolean>> = {
     aclcat: (command, value) => categoriesOf(command).includes(`@${value}`),
     pattern: ({ name }, value) => matchesGlob(value, name),
@@ -69,7 +61,7 @@ function list({ door }: Session, args: Args, reply: ReplyWriter): void {
   let shown = [...door.commands.values()]
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
-    if (filter === undefined) throw new ReplyError('ERR syntax error')
+    if (filter === undefined) syntaxError()
     shown = shown.filter((command) => filter(command, args.lower(4)))
   }
   reply.texts(shown.map(({ name }) => name))

@@ -2,16 +2,16 @@
 import { servingMembers } from '../../../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access.ts'
 import { areaOf, DATABASES } from '../databases.ts'
-import { int64, toInt64 } from '../numbers.ts'
+import { int64, integer, toInt64 } from '../numbers.ts'
 import { mayStaySubscribed } from '../permissions.ts'
 import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type Session, type SessionCommand } from '../session.ts'
+import { type Answer, isReplica, type Now, type Session, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
-import { byName, type Subcommands } from './container.ts'
+import { container, type Subcommands, sayOk, sayZero } from './container.ts'
 import { scannedRoutes } from './scanning.ts'
-import { TRACKING } from './tracking.ts'
+import { redirectOf, TRACKING } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -121,7 +121,7 @@ function describe(session: Session): string {
     events: 'r',
     cmd: session.lastCommand,
     user: session.principal?.name ?? '(unauthenticated)',
-    redir: session.tracking === null ? -1 : (session.tracking.redirect ?? 0),
+    redir: redirectOf(session),
     resp: session.protocol,
   }
   return Object.entries(fields)
@@ -134,7 +134,7 @@ function flagsOf(session: Session): string {
   return flags === '' ? 'N' : flags
 }
 
-function killClients(session: Session, args: Args, reply: ReplyWriter): void {
+const killClients: Now = (session, args, reply) => {
   const { sessions } = session.door
   if (args.count === 3) {
     const found = [...sessions].find(({ remote }) => remote === args.text(2))
@@ -172,7 +172,7 @@ function closeSession(session: Session, other: Session): void {
   else other.kill()
 }
 
-function listClients(session: Session, args: Args, reply: ReplyWriter): void {
+const listClients: Now = (session, args, reply) => {
   let shown = [...session.door.sessions]
   if (args.count > 2 && args.upper(2) === 'ID') {
     const ids = new Set(Array.from({ length: args.count - 3 }, (_, i) => Number(int64(args, i + 3))))
@@ -185,9 +185,7 @@ function listClients(session: Session, args: Args, reply: ReplyWriter): void {
   reply.verbatim(shown.map((each) => `${describe(each)}\n`).join(''))
 }
 
-const sayOk = (_: Session, __: Args, reply: ReplyWriter) => reply.ok()
-
-const onOff = (_: Session, args: Args, reply: ReplyWriter) => {
+const onOff: Now = (_, args, reply) => {
   if (!/^(on|off)$/i.test(args.text(2))) syntaxError()
   reply.ok()
 }
@@ -230,7 +228,7 @@ const CLIENT: Subcommands = {
     },
   },
   ...TRACKING,
-  unblock: { arity: -3, now: (_, __, reply) => reply.integer(0) },
+  unblock: { arity: -3, now: sayZero },
   unpause: { arity: 2, now: sayOk },
 }
 
@@ -238,7 +236,7 @@ const SERVED_ALONE =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
 
 /** Answers at once: every write that was answered is on all members of its chain. */
-function wait(session: Session, args: Args, reply: ReplyWriter): void {
+const wait: Now = (session, args, reply) => {
   int64(args, 1) // the number of replicas only has to be valid
   const timeout = toInt64(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
@@ -248,13 +246,7 @@ function wait(session: Session, args: Args, reply: ReplyWriter): void {
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
-function databaseAt(args: Args): number {
-  const index = toInt64(args.text(1))
-  if (index === null) throw new ReplyError('ERR value is not an integer or out of range')
-  return Number(index)
-}
-
-function ping(session: Session, args: Args, reply: ReplyWriter): void {
+const ping: Now = (session, args, reply) => {
   if (args.count > 2) throw new ReplyError(wrongArity('ping'))
   if (session.protocol === 2 && session.isSubscribed)
     return reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
@@ -262,21 +254,23 @@ function ping(session: Session, args: Args, reply: ReplyWriter): void {
   else reply.simple('PONG')
 }
 
-function quit(session: Session, _: Args, reply: ReplyWriter): void {
+const quit: Now = (session, _, reply) => {
   reply.ok()
   session.end()
 }
 
-function reset(session: Session, _: Args, reply: ReplyWriter): void {
+const reset: Now = (session, _, reply) => {
   session.reset()
   reply.protocol = session.protocol
   reply.simple('RESET')
 }
 
-const setReadOnly = (readOnly: boolean) => (session: Session, _: Args, reply: ReplyWriter) => {
-  session.readOnly = readOnly
-  reply.ok()
-}
+const setReadOnly =
+  (readOnly: boolean): Now =>
+  (session, _, reply) => {
+    session.readOnly = readOnly
+    reply.ok()
+  }
 
 const BASE = { flags: ['noscript', 'loading', 'stale', 'fast'], group: 'connection' } as const
 const BEFORE_LOGIN = { ...BASE, flags: [...BASE.flags, 'no_auth', 'allow_busy'] } as const
@@ -301,25 +295,18 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     arity: 2,
     summary: 'Chooses a database.',
     now: (_, args, reply) => {
-      if (databaseAt(args) !== 0) throw new ReplyError('ERR SELECT is not allowed in cluster mode')
+      if (integer(args, 1) !== 0) throw new ReplyError('ERR SELECT is not allowed in cluster mode')
       reply.ok()
     },
     // Not allowed in a transaction: its commands get their keys, with the database, when they are queued.
     task: async (session, args) => {
-      const database = databaseAt(args)
+      const database = integer(args, 1)
       if (database < 0 || database >= DATABASES) throw new ReplyError('ERR DB index is out of range')
       session.area = areaOf(database)
       return (reply) => reply.ok()
     },
   },
-  {
-    ...BASE,
-    name: 'client',
-    arity: -2,
-    summary: 'Lists and changes connections.',
-    subcommands: Object.keys(CLIENT),
-    now: byName('client', CLIENT),
-  },
+  { ...BASE, ...container('client', CLIENT), summary: 'Lists and changes connections.' },
   { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', now: setReadOnly(true) },
   { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', now: setReadOnly(false) },
   {

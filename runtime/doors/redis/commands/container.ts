@@ -4,7 +4,7 @@ import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Now } from '../session.ts'
 
-interface Subcommand {
+export interface Subcommand {
   /** Number of arguments, both names included; negative: at least so many. */
   readonly arity: number
   readonly now: Now
@@ -27,13 +27,31 @@ export const byName =
     found.now(session, args, reply)
   }
 
+/** Makes the parts of a command that consists of these subcommands. */
+export const container = (name: string, table: Subcommands) => ({
+  name,
+  arity: -2,
+  subcommands: Object.keys(table),
+  now: byName(name, table),
+})
+
+/** Makes a subcommand that always answers with this error. */
+export const refusing = (arity: number, error: string): Subcommand => ({
+  arity,
+  now: () => {
+    throw new ReplyError(error)
+  },
+})
+
+export const sayOk: Now = (_, __, reply) => reply.ok()
+export const sayNone: Now = (_, __, reply) => reply.array(0)
+export const sayZero: Now = (_, __, reply) => reply.integer(0)
+
 function help(name: string, table: Subcommands, reply: ReplyWriter): void {
-  const lines = [
+  reply.lines([
     `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...Object.keys(table).map((subcommand) => subcommand.toUpperCase()),
     'HELP',
     '    Prints this help.',
-  ]
-  reply.array(lines.length)
-  for (const line of lines) reply.simple(line)
+  ])
 }

@@ -2,12 +2,12 @@
 
 import type { WriteResult } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
-import { type Command, type HeadOperation, keyAt, ONE_KEY, type Steps } from '../command.ts'
+import { type Command, type HeadOperation, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
 import { addToDecimal, addToInteger, int64, isInt64, latin1 } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { KEEP, type Space } from '../space.ts'
+import { KEEP } from '../space.ts'
 
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER)
 
@@ -41,7 +41,7 @@ function negated(args: Args): bigint {
   return -by
 }
 
-function addFloat(space: Space, args: Args, reply: ReplyWriter): void {
+const addFloat: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const sum = addToDecimal(space.get(key)?.value ?? null, args.text(2))
   space.put(key, latin1(sum), KEEP)

@@ -4,14 +4,13 @@ import { rootOf } from '../../../../protocol/collections.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { itemsBetween, push } from '../list.ts'
 import { int64, latin1, textOf } from '../numbers.ts'
 import { DumpWriter, readDump } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
 import type { RdbValue } from '../rdb/value-reader.ts'
 import { ReplyError, ReplyTooLong, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { scoreOf, setScore } from '../sorted-set.ts'
 import { NEVER, type Space } from '../space.ts'
@@ -20,7 +19,7 @@ import { expiryAt } from './set-options.ts'
 /** One program cannot write more. */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
 
-function dump(space: Space, args: Args, reply: ReplyWriter): void {
+const dump: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const found = space.item(key)
   if (found === null) return reply.null()
@@ -75,7 +74,7 @@ function restoreOptions(args: Args): RestoreOptions {
 }
 
 /** RESTORE key ttl payload [options]. */
-function restore(space: Space, args: Args, reply: ReplyWriter): void {
+const restore: Run = (space, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
   const key = keyAt(args, 1)
   if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')

@@ -8,10 +8,10 @@ import { dumpLibraries, readLibraries } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import { Args } from '../request-reader.ts'
+import type { Args } from '../request-reader.ts'
 import type { Answer, Session, SessionCommand } from '../session.ts'
-import { byName, type Subcommands } from './container.ts'
-import { keysGiven } from './scripts.ts'
+import { byName, refusing, type Subcommands } from './container.ts'
+import { asEval, keysGiven } from './scripts.ts'
 
 /** FUNCTION LOAD [REPLACE] code. */
 async function load({ door }: Session, args: Args): Promise<Answer> {
@@ -89,15 +89,11 @@ function showLibrary({ name, code, functions }: Library, withCode: boolean, repl
   for (const each of functions) {
     reply.map(3)
     for (const text of ['name', each.name, 'description']) reply.text(text)
-    if (each.description === '') reply.null()
-    else reply.text(each.description)
+    reply.textOrNull(each.description || null)
     reply.text('flags')
-    reply.set(each.flags.length)
-    for (const flag of each.flags) reply.simple(flag)
+    reply.lines(each.flags, 'set')
   }
-  if (!withCode) return
-  reply.text('library_code')
-  reply.text(code)
+  if (withCode) reply.pairs({ library_code: code })
 }
 
 function statistics(reply: ReplyWriter): void {
@@ -108,11 +104,8 @@ function statistics(reply: ReplyWriter): void {
   reply.text('engines')
   reply.map(1)
   reply.text('LUA')
-  reply.map(2)
-  reply.text('libraries_count')
-  reply.integer(libraries.length)
-  reply.text('functions_count')
-  reply.integer(libraries.reduce((count, { functions }) => count + functions.length, 0))
+  const count = libraries.reduce((sum, { functions }) => sum + functions.length, 0)
+  reply.fields({ libraries_count: libraries.length, functions_count: count })
 }
 
 const LOOKS: Subcommands = {
@@ -122,12 +115,7 @@ const LOOKS: Subcommands = {
     arity: 2,
     now: (_, __, reply) => reply.bulk(dumpLibraries([...knownLibraries().values()].map(({ code }) => code))),
   },
-  kill: {
-    arity: 2,
-    now: () => {
-      throw new ReplyError('NOTBUSY No scripts in execution right now.')
-    },
-  },
+  kill: refusing(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
 /** Subcommands that change the libraries, with the number of their arguments. */
@@ -166,10 +154,7 @@ const call = (name: string, isReadOnly: boolean): Command => ({
   complete: (args) => {
     const found = findFunction(args.text(1))
     if (found === null || (isReadOnly && !found.isReadOnly)) return null
-    const script = scriptOf(found.library, args.text(1), found.isReadOnly)
-    const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', script, ...args.texts(2)])
-    complete.area = args.area
-    return complete
+    return asEval(args, scriptOf(found.library, args.text(1), found.isReadOnly), isReadOnly)
   },
   run: (_, args) => {
     // Only a call that cannot be carried out has not become a script.

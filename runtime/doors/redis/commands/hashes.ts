@@ -2,13 +2,12 @@
  * Commands on hashes. Each field is an item of its own in the chain, so a change costs what the field costs.
  */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { type Look, pick, scan } from './members.ts'
+import { has, type Look, pick, remove, scan, size } from './members.ts'
 
 const HASH = { group: 'hash', keys: ONE_KEY, isProgram: true } as const
 const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
@@ -28,7 +27,7 @@ function setFields(space: Space, args: Args, name: string): number {
   return added
 }
 
-function setIfAbsent(space: Space, args: Args, reply: ReplyWriter): void {
+const setIfAbsent: Run = (space, args, reply) => {
   const hash = opened(space, args)
   if (hash.get(args.text(2)) !== null) return reply.integer(0)
   hash.set(args.text(2), args.bytes(3))
@@ -36,15 +35,7 @@ function setIfAbsent(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(1)
 }
 
-function deleteFields(space: Space, args: Args, reply: ReplyWriter): void {
-  const hash = stored(space, args)
-  let count = 0
-  for (const field of args.texts(2)) if (hash?.delete(field)) count++
-  if (count > 0) hash?.close()
-  reply.integer(count)
-}
-
-function increment(space: Space, args: Args, reply: ReplyWriter): void {
+const increment: Run = (space, args, reply) => {
   const by = int64(args, 3)
   const hash = opened(space, args)
   const sum = addToInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
@@ -53,7 +44,7 @@ function increment(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(sum)
 }
 
-function incrementFloat(space: Space, args: Args, reply: ReplyWriter): void {
+const incrementFloat: Run = (space, args, reply) => {
   const by = args.text(3)
   if (Number.isNaN(toFloat(by))) throw new ReplyError(NOT_FLOAT)
   const hash = opened(space, args)
@@ -63,13 +54,13 @@ function incrementFloat(space: Space, args: Args, reply: ReplyWriter): void {
   reply.text(sum)
 }
 
-function getFields(space: Space, args: Args, reply: ReplyWriter): void {
+const getFields: Run = (space, args, reply) => {
   const hash = stored(space, args)
   reply.array(args.count - 2)
   for (const field of args.texts(2)) reply.bulkOrNull(hash?.get(field) ?? null)
 }
 
-function getAll(space: Space, args: Args, reply: ReplyWriter): void {
+const getAll: Run = (space, args, reply) => {
   const hash = stored(space, args)
   reply.map(hash?.size ?? 0)
   for (const { name, value } of hash?.members() ?? []) {
@@ -79,8 +70,8 @@ function getAll(space: Space, args: Args, reply: ReplyWriter): void {
 }
 
 const listAll =
-  (what: 'name' | 'value') =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
+  (what: 'name' | 'value'): Run =>
+  (space, args, reply) => {
     const hash = stored(space, args)
     reply.array(hash?.size ?? 0)
     for (const member of hash?.members() ?? []) {
@@ -129,7 +120,7 @@ export const HASH_COMMANDS: readonly Command[] = [
     arity: -3,
     flags: ['write', 'fast'],
     summary: 'Deletes fields.',
-    run: deleteFields,
+    run: remove('hash'),
   },
   {
     ...READ,
@@ -142,20 +133,8 @@ export const HASH_COMMANDS: readonly Command[] = [
   { ...READ_ALL, name: 'hgetall', arity: 2, summary: 'Reads all fields with their values.', run: getAll },
   { ...READ_ALL, name: 'hkeys', arity: 2, summary: 'Lists the names of all fields.', run: listAll('name') },
   { ...READ_ALL, name: 'hvals', arity: 2, summary: 'Lists the values of all fields.', run: listAll('value') },
-  {
-    ...READ,
-    name: 'hlen',
-    arity: 2,
-    summary: 'Counts the fields.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
-  },
-  {
-    ...READ,
-    name: 'hexists',
-    arity: 3,
-    summary: 'Tells whether a field exists.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.get(args.text(2)) ? 1 : 0),
-  },
+  { ...READ, name: 'hlen', arity: 2, summary: 'Counts the fields.', run: size('hash') },
+  { ...READ, name: 'hexists', arity: 3, summary: 'Tells whether a field exists.', run: has('hash') },
   {
     ...READ,
     name: 'hstrlen',

@@ -1,7 +1,7 @@
 /** The text of INFO. */
 import { mayOver } from '../../../../protocol/access.ts'
 import { asKey } from '../../../../protocol/ids.ts'
-import { isReplica, type Session } from '../session.ts'
+import { type DoorServices, isReplica, type Session } from '../session.ts'
 import { LIMITS, REDIS_VERSION } from '../settings.ts'
 import { databaseSize } from './scanning.ts'
 
@@ -82,32 +82,41 @@ function stats({ door }: Session): Fields {
   }
 }
 
-function replication(session: Session): Fields {
-  const { topology, store } = session.door
-  const id = topology.idOf(store.id, session.follows)
-  if (!isReplica(session)) {
-    // A server that answers for others is a master also where it leads nothing: clients look for one.
-    const led = topology.routes.find((route) => route.isHead)
-    const others =
-      led === undefined ? [] : topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
-    const offset = led === undefined ? 0 : store.committed(led.chain)
-    const fields: Record<string, string | number> = { role: 'master', connected_slaves: others.length }
-    for (const [i, { address }] of others.entries()) {
-      fields[`slave${i}`] = `ip=${address.host},port=${address.port},state=online,offset=${offset},lag=0`
-    }
-    return { ...fields, master_replid: id, master_repl_offset: offset }
-  }
+/** Describes the first chain that this server leads. A proxy is a master also where it leads nothing. */
+export function asMaster({ topology, store }: DoorServices) {
+  const led = topology.routes.find((route) => route.isHead)
+  if (led === undefined) return { replicas: [], offset: 0 }
+  const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
+  return { replicas: others.map(({ address }) => address), offset: store.committed(led.chain) }
+}
+
+/** Describes the first chain that this server follows. The offset is null if it follows none. */
+export function asReplica({ topology, store }: DoorServices) {
   const followed = topology.routes.find((route) => route.isReader && !route.isHead)
   const head = followed?.config.members[0]?.server
-  const address = head === undefined ? null : topology.addressOf(head)
+  const { host, port } = (head === undefined ? null : topology.addressOf(head)) ?? { host: '', port: 0 }
+  return { host, port, offset: followed === undefined ? null : store.committed(followed.chain) }
+}
+
+function replication(session: Session): Fields {
+  const { door } = session
+  const id = door.topology.idOf(door.store.id, session.follows)
+  if (!isReplica(session)) {
+    const { replicas, offset } = asMaster(door)
+    const fields: Record<string, string | number> = { role: 'master', connected_slaves: replicas.length }
+    for (const [i, { host, port }] of replicas.entries())
+      fields[`slave${i}`] = `ip=${host},port=${port},state=online,offset=${offset},lag=0`
+    return { ...fields, master_replid: id, master_repl_offset: offset }
+  }
+  const { host, port, offset } = asReplica(door)
   return {
     role: 'slave',
-    master_host: address?.host ?? '',
-    master_port: address?.port ?? 0,
-    master_link_status: followed === undefined ? 'down' : 'up',
+    master_host: host,
+    master_port: port,
+    master_link_status: offset === null ? 'down' : 'up',
     master_last_io_seconds_ago: 0,
     master_sync_in_progress: 0,
-    slave_repl_offset: followed === undefined ? 0 : store.committed(followed.chain),
+    slave_repl_offset: offset ?? 0,
     slave_read_only: 1,
     connected_slaves: 0,
     master_replid: id,

@@ -7,14 +7,16 @@ import {
   type Command,
   type HeadOperation,
   keyAt,
+  keysFrom,
   ONE_KEY,
+  type Run,
   type Steps,
   TWO_KEYS,
 } from '../command.ts'
 import { areaOf } from '../databases.ts'
 import { encodingOf } from '../encodings.ts'
 import { integer } from '../numbers.ts'
-import { NO_KEY, ReplyError, syntaxError } from '../reply-error.ts'
+import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { momentOf, NEVER, type Space } from '../space.ts'
@@ -23,8 +25,6 @@ import { expiryAt } from './set-options.ts'
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
-const allKeys = (args: Args): Key[] => Array.from({ length: args.count - 1 }, (_, i) => keyAt(args, i + 1))
-
 function remove(args: Args): HeadOperation | Steps {
   if (args.count === 2)
     return {
@@ -32,7 +32,7 @@ function remove(args: Args): HeadOperation | Steps {
       show: (result, reply) => reply.integer(result.type === 'written' && result.version > 0 ? 1 : 0),
     }
   return (space, reply) => {
-    const found = [...new Set(allKeys(args))].filter((key) => space.item(key) !== null)
+    const found = [...new Set(keysFrom(args, 1))].filter((key) => space.item(key) !== null)
     for (const key of found) space.delete(key)
     reply.integer(found.length)
   }
@@ -44,7 +44,8 @@ const count = (name: string): Command => ({
   arity: -2,
   keys: ALL_KEYS,
   summary: 'Counts the keys that exist.',
-  run: (space, args, reply) => reply.integer(allKeys(args).filter((key) => space.item(key) !== null).length),
+  run: (space, args, reply) =>
+    reply.integer(keysFrom(args, 1).filter((key) => space.item(key) !== null).length),
 })
 
 /** TTL, PTTL, EXPIRETIME and PEXPIRETIME. @param toReply - computes the reply from the time of expiry. */
@@ -109,7 +110,7 @@ function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
   return true
 }
 
-function copy(space: Space, args: Args, reply: ReplyWriter): void {
+const copy: Run = (space, args, reply) => {
   let replace = false
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
@@ -144,17 +145,12 @@ const OBJECT_HELP = [
   '    Prints this help.',
 ]
 
-function object(space: Space, args: Args, reply: ReplyWriter): void {
+const object: Run = (space, args, reply) => {
   const subcommand = args.upper(1)
-  if (subcommand === 'HELP' && args.count === 2) {
-    reply.array(OBJECT_HELP.length)
-    for (const line of OBJECT_HELP) reply.simple(line)
-    return
-  }
+  if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
   const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
   if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
-  if (args.count !== 3)
-    throw new ReplyError(`ERR wrong number of arguments for 'object|${args.lower(1)}' command`)
+  if (args.count !== 3) throw new ReplyError(wrongArity(`object|${args.lower(1)}`))
   const found = space.item(keyAt(args, 2))
   if (found === null) return reply.null()
   if (subcommand === 'ENCODING') reply.text(encodingOf(found.value))
@@ -168,10 +164,10 @@ function object(space: Space, args: Args, reply: ReplyWriter): void {
 /** Memory that a key needs besides its name and value; an estimate. */
 const OVERHEAD_BYTES = 64
 
-function memory(space: Space, args: Args, reply: ReplyWriter): void {
+const memory: Run = (space, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
-  if (args.count < 3) throw new ReplyError("ERR wrong number of arguments for 'memory|usage' command")
+  if (args.count < 3) throw new ReplyError(wrongArity('memory|usage'))
   if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES')) syntaxError()
   const found = space.item(keyAt(args, 2))
   if (found === null) return reply.null()
@@ -228,10 +224,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     arity: 3,
     keys: TWO_KEYS,
     summary: 'Gives a value another key, if that one is free.',
-    run: (space, args, reply) => {
-      const source = space.item(keyAt(args, 1))
-      reply.integer(rename(space, args, true) && source !== null ? 1 : 0)
-    },
+    run: (space, args, reply) => reply.integer(rename(space, args, true) ? 1 : 0),
   },
   {
     ...WRITE,

@@ -1,11 +1,9 @@
 /** The longest common subsequence of two values. */
 import { isRoot } from '../../../../protocol/collections.ts'
-import { type Command, keyAt, TWO_KEYS } from '../command.ts'
+import { type Command, keyAt, type Run, TWO_KEYS } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Space } from '../space.ts'
 
 /** Limits the product of both lengths, and so the time for which all other clients wait: some 10 ms. */
 const CELLS_MAX = 4 * 1024 * 1024
@@ -76,7 +74,7 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   return { found, matches }
 }
 
-function run(space: Space, args: Args, reply: ReplyWriter): void {
+const run: Run = (space, args, reply) => {
   const options = readOptions(args)
   const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(keyAt(args, i))?.value ?? EMPTY)
   if (isRoot(a) || isRoot(b)) throw new ReplyError('ERR The specified keys must contain string values')
@@ -99,8 +97,7 @@ function run(space: Space, args: Args, reply: ReplyWriter): void {
     }
     if (options.withLength) reply.integer(match.a[1] - match.a[0] + 1)
   }
-  reply.text('len')
-  reply.integer(length)
+  reply.pairs({ len: length })
 }
 
 export const LCS_COMMANDS: readonly Command[] = [

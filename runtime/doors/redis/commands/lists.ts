@@ -1,13 +1,13 @@
 /** Commands on lists. None of them waits for an item. */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { dropItems, type End, itemAt, itemsBetween, push, replaceItems, setItem, take } from '../list.ts'
 import { integer, textOf } from '../numbers.ts'
 import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { countAt } from './members.ts'
+import { countAt, size } from './members.ts'
 
 const LIST = { group: 'list', keys: ONE_KEY, isProgram: true } as const
 const READ = { ...LIST, flags: ['readonly'] } as const
@@ -44,15 +44,15 @@ const popping = (name: string, end: End): Command => ({
     const count = args.count === 3 ? countAt(args, 2) : null
     const list = stored(space, args)
     if (list === null) return count === null ? reply.null() : reply.nullArray()
-    const size = Math.min(count ?? 1, list.size)
-    if (count !== null) reply.array(size)
-    for (let i = 0; i < size; i++) reply.bulkOrNull(take(list, end))
-    if (size > 0) list.close()
+    const taken = Math.min(count ?? 1, list.size)
+    if (count !== null) reply.array(taken)
+    for (let i = 0; i < taken; i++) reply.bulkOrNull(take(list, end))
+    if (taken > 0) list.close()
   },
 })
 
 /** Turns an index that may count from the end into one that counts from the beginning. */
-const fromStart = (index: number, { size }: Collection): number => (index < 0 ? size + index : index)
+const fromStart = (index: number, list: Collection): number => (index < 0 ? list.size + index : index)
 
 /** The indices between two arguments: `to` is not included. */
 function indicesAt(args: Args, list: Collection): { readonly from: number; readonly to: number } {
@@ -61,7 +61,7 @@ function indicesAt(args: Args, list: Collection): { readonly from: number; reado
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
-function range(space: Space, args: Args, reply: ReplyWriter): void {
+const range: Run = (space, args, reply) => {
   for (const i of [2, 3]) integer(args, i)
   const list = stored(space, args)
   const { from, to } = list === null ? { from: 0, to: 0 } : indicesAt(args, list)
@@ -69,7 +69,7 @@ function range(space: Space, args: Args, reply: ReplyWriter): void {
   if (list !== null) for (const item of itemsBetween(list, from, to)) reply.bulk(item)
 }
 
-function trim(space: Space, args: Args, reply: ReplyWriter): void {
+const trim: Run = (space, args, reply) => {
   for (const i of [2, 3]) integer(args, i)
   const list = stored(space, args)
   if (list !== null) {
@@ -84,12 +84,12 @@ function trim(space: Space, args: Args, reply: ReplyWriter): void {
   reply.ok()
 }
 
-function get(space: Space, args: Args, reply: ReplyWriter): void {
+const get: Run = (space, args, reply) => {
   const list = stored(space, args)
   reply.bulkOrNull(list === null ? null : itemAt(list, fromStart(integer(args, 2), list)))
 }
 
-function set(space: Space, args: Args, reply: ReplyWriter): void {
+const set: Run = (space, args, reply) => {
   const list = stored(space, args)
   if (list === null) throw new ReplyError(NO_KEY)
   const index = fromStart(integer(args, 2), list)
@@ -100,7 +100,7 @@ function set(space: Space, args: Args, reply: ReplyWriter): void {
 }
 
 /** LINSERT key BEFORE|AFTER pivot item. */
-function insert(space: Space, args: Args, reply: ReplyWriter): void {
+const insert: Run = (space, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') syntaxError()
   const list = stored(space, args)
@@ -135,7 +135,7 @@ function indicesOf(list: Collection, item: string, { isReverse, count, itemsMax 
 }
 
 /** LREM key count item. A negative count begins at the end. */
-function remove(space: Space, args: Args, reply: ReplyWriter): void {
+const remove: Run = (space, args, reply) => {
   const count = integer(args, 2)
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
@@ -155,7 +155,7 @@ const RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 /** LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
-function position(space: Space, args: Args, reply: ReplyWriter): void {
+const position: Run = (space, args, reply) => {
   let [rank, itemsMax]: [number, number] = [1, 0]
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
@@ -210,7 +210,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     arity: 2,
     flags: ['readonly', 'fast'],
     summary: 'Counts the items.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
+    run: size('list'),
   },
   { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', run: range },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },

@@ -1,15 +1,12 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { CollectionType } from '../../../../protocol/collections.ts'
-import { collectionAt } from '../collection.ts'
-import { keyAt } from '../command.ts'
+import { type Collection, collectionAt } from '../collection.ts'
+import { keyAt, type Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Space } from '../space.ts'
-
-type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
 /** The form in which a type shows a member besides its name. */
 export interface Look {
@@ -32,6 +29,28 @@ export function countAt(
   return Number(count)
 }
 
+/** Makes HLEN, LLEN, SCARD or ZCARD. */
+export const size =
+  (type: CollectionType): Run =>
+  (space, args, reply) =>
+    reply.integer(collectionAt(space, keyAt(args, 1), type)?.size ?? 0)
+
+/** Makes HEXISTS or SISMEMBER. */
+export const has =
+  (type: CollectionType): Run =>
+  (space, args, reply) =>
+    reply.integer(collectionAt(space, keyAt(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+
+/** Makes HDEL, SREM or ZREM. `drop` deletes one member, and returns whether it was there. */
+export const remove =
+  (type: CollectionType, drop = (from: Collection, name: string) => from.delete(name)): Run =>
+  (space, args, reply) => {
+    const collection = collectionAt(space, keyAt(args, 1), type)
+    const count = collection === null ? 0 : args.texts(2).filter((name) => drop(collection, name)).length
+    if (count > 0) collection?.close()
+    reply.integer(count)
+  }
+
 /** How many members may be drawn with repetition, where Redis has no bound. */
 const REPEATED_MAX = 10_000
 
@@ -45,10 +64,7 @@ export const pick =
     const collection = collectionAt(space, keyAt(args, 1), type)
     const draw = (count: number, repeats = false) =>
       collection?.draw(count, () => space.random(), repeats) ?? []
-    if (args.count === 2) {
-      const [found] = draw(1)
-      return found === undefined ? reply.null() : reply.text(found.name)
-    }
+    if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
     if (option === undefined && args.count > 3) syntaxError()
     const count = integer(args, 2)
     const withValues = args.count > 3
@@ -88,16 +104,16 @@ export const scan =
     if (count < 1) syntaxError()
     const collection = collectionAt(space, keyAt(args, 1), type)
     const shown: (string | Uint8Array)[] = []
-    let [next, seen, last, size] = [0, 0, 0, 0]
+    let [next, seen, last, seenBytes] = [0, 0, 0, 0]
     for (const { name, value, place } of collection?.members(Number(cursor)) ?? []) {
       // Members of one place are shown together, because the cursor cannot tell them apart.
-      if ((seen >= count || size >= SCANNED_BYTES) && place !== last) {
+      if ((seen >= count || seenBytes >= SCANNED_BYTES) && place !== last) {
         next = place
         break
       }
       last = place
       seen++
-      size += name.length + value.length
+      seenBytes += name.length + value.length
       space.spendBytes((pattern?.length ?? 0) * name.length)
       if (pattern !== null && !matchesGlob(pattern, name)) continue
       shown.push(name)

@@ -2,7 +2,7 @@
 import type { Principal } from '../../../../protocol/access.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { type Command, isWrite, keyAt, keysOf, takes } from '../command.ts'
+import { type Command, isWrite, keysFrom, keysOf, takes } from '../command.ts'
 import { sharedInterpreter } from '../lua/interpreter.ts'
 import { sha1 } from '../lua/redis-library.ts'
 import { scriptFlags } from '../lua/shebang.ts'
@@ -14,7 +14,7 @@ import { Args } from '../request-reader.ts'
 import { runCommand } from '../run-command.ts'
 import type { SessionCommand } from '../session.ts'
 import type { Space } from '../space.ts'
-import { byName, type Subcommands } from './container.ts'
+import { container, refusing, type Subcommands } from './container.ts'
 
 /** Finds the command that a request names; null if there is none. */
 type Find = (args: Args) => Command | null
@@ -69,16 +69,13 @@ export function keysGiven(args: Args): Key[] {
   const count = integer(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
   if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  const keys: Key[] = []
-  for (let i = 3; i < 3 + count; i++) keys.push(keyAt(args, i))
-  return keys
+  return keysFrom(args, 3, count)
 }
 
-/** Turns the hash in a request into the script, because the head of the chain may not know it. */
-function withSource(name: string, args: Args): Args | null {
-  const source = sources.get(args.lower(1))
+/** Makes an EVAL of a call by hash or by name, because the head of the chain may not know the script. */
+export function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
   if (source === undefined) return null
-  const complete = Args.of([name, source, ...args.texts(2)])
+  const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
   complete.area = args.area
   return complete
 }
@@ -156,7 +153,6 @@ const isMessage = ({ flags }: Command): boolean => flags.includes('pubsub')
 
 function evaluation(name: string, find: Find): Command {
   const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
-  const full = isReadOnly ? 'eval_ro' : 'eval'
   return {
     name,
     arity: -3,
@@ -165,7 +161,7 @@ function evaluation(name: string, find: Find): Command {
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysGiven,
     isProgram: true,
-    ...(isHash && { complete: (args: Args) => withSource(full, args) }),
+    ...(isHash && { complete: (args: Args) => asEval(args, sources.get(args.lower(1)), isReadOnly) }),
     run: (space, args, reply) => {
       // Only a hash that nobody knows has not been replaced.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
@@ -199,23 +195,15 @@ const SCRIPT: Subcommands = {
       reply.ok()
     },
   },
-  kill: {
-    arity: 2,
-    now: () => {
-      throw new ReplyError('NOTBUSY No scripts in execution right now.')
-    },
-  },
+  kill: refusing(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
 export const scriptCommands = (find: Find): readonly SessionCommand[] => [
   ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
   {
-    name: 'script',
-    arity: -2,
+    ...container('script', SCRIPT),
     flags: ['noscript'],
     group: 'scripting',
     summary: 'Keeps scripts, so that EVALSHA needs only their hash.',
-    subcommands: Object.keys(SCRIPT),
-    now: byName('script', SCRIPT),
   },
 ]

@@ -4,13 +4,10 @@ import { toFloat } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, type Session, type SessionCommand } from '../session.ts'
+import { isReplica, type Now, type Session, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
-import { byName, type Subcommands } from './container.ts'
-import { informationOf } from './information.ts'
-
-const sayOk = (_: Session, __: Args, reply: ReplyWriter) => reply.ok()
-const sayNone = (_: Session, __: Args, reply: ReplyWriter) => reply.array(0)
+import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
+import { asMaster, asReplica, informationOf } from './information.ts'
 
 const NO_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -56,18 +53,13 @@ const CONFIG: Subcommands = {
       reply.ok()
     },
   },
-  rewrite: {
-    arity: 2,
-    now: () => {
-      throw new ReplyError('ERR The server is running without a config file')
-    },
-  },
+  rewrite: refusing(2, 'ERR The server is running without a config file'),
 }
 
 const LATENCY: Subcommands = {
   latest: { arity: 2, now: sayNone },
   history: { arity: 3, now: sayNone },
-  reset: { arity: -2, now: (_, __, reply) => reply.integer(0) },
+  reset: { arity: -2, now: sayZero },
   doctor: {
     arity: 2,
     now: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http door.\n'),
@@ -77,7 +69,7 @@ const LATENCY: Subcommands = {
 
 const SLOWLOG: Subcommands = {
   get: { arity: -2, now: sayNone },
-  len: { arity: 2, now: (_, __, reply) => reply.integer(0) },
+  len: { arity: 2, now: sayZero },
   reset: { arity: 2, now: sayOk },
 }
 
@@ -93,29 +85,22 @@ async function debug(_: Session, args: Args) {
   return (reply: ReplyWriter) => reply.ok()
 }
 
-function role(session: Session, _: Args, reply: ReplyWriter): void {
-  const { topology, store } = session.door
-  const led = topology.routes.find((route) => route.isHead)
+const role: Now = (session, _, reply) => {
   if (isReplica(session)) {
-    const followed = topology.routes.find((route) => route.isReader && !route.isHead)
-    const head = followed?.config.members[0]?.server
-    const address = head === undefined ? null : topology.addressOf(head)
+    const { host, port, offset } = asReplica(session.door)
     reply.array(5)
     reply.text('slave')
-    reply.text(address?.host ?? '')
-    reply.integer(address?.port ?? 0)
-    reply.text(followed === undefined ? 'connect' : 'connected')
-    reply.integer(followed === undefined ? -1 : store.committed(followed.chain))
-    return
+    reply.text(host)
+    reply.integer(port)
+    reply.text(offset === null ? 'connect' : 'connected')
+    return reply.integer(offset ?? -1)
   }
-  const replicas =
-    led === undefined ? [] : topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
-  const offset = led === undefined ? 0 : store.committed(led.chain)
+  const { replicas, offset } = asMaster(session.door)
   reply.array(3)
   reply.text('master')
   reply.integer(offset)
   reply.array(replicas.length)
-  for (const { address } of replicas) reply.texts([address.host, String(address.port), String(offset)])
+  for (const { host, port } of replicas) reply.texts([host, String(port), String(offset)])
 }
 
 function time(reply: ReplyWriter, now: number): void {
@@ -125,15 +110,6 @@ function time(reply: ReplyWriter, now: number): void {
 const BASE = { flags: ['loading', 'stale'], group: 'server' } as const
 const FAST = { flags: ['loading', 'stale', 'fast'], group: 'server', arity: 1 } as const
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server' } as const
-
-const container = (name: string, summary: string, table: Subcommands): SessionCommand => ({
-  ...ADMIN,
-  name,
-  arity: -2,
-  summary,
-  subcommands: Object.keys(table),
-  now: byName(name, table),
-})
 
 /** Refuses a command that waits for an item, so that a library for queues fails when it starts. */
 const blocking = (name: string): SessionCommand => ({
@@ -187,10 +163,14 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
         `o.                     .o\n  'o.               .o'\n     'o..         ..o'\n         'oooooooo'\n\nCatenary, speaking as Redis ver. ${REDIS_VERSION}\n`,
       ),
   },
-  container('config', 'Reads settings.', CONFIG),
-  container('latency', 'Answers with no latencies: see the metrics.', LATENCY),
-  container('slowlog', 'Answers with no slow commands.', SLOWLOG),
-  container('module', 'Answers that there are no modules.', { list: { arity: 2, now: sayNone } }),
+  { ...ADMIN, ...container('config', CONFIG), summary: 'Reads settings.' },
+  { ...ADMIN, ...container('latency', LATENCY), summary: 'Answers with no latencies: see the metrics.' },
+  { ...ADMIN, ...container('slowlog', SLOWLOG), summary: 'Answers with no slow commands.' },
+  {
+    ...ADMIN,
+    ...container('module', { list: { arity: 2, now: sayNone } }),
+    summary: 'Answers that there are no modules.',
+  },
   { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', task: debug },
   ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
 ]

@@ -1,10 +1,9 @@
 /** Unions, intersections and differences of sets and sorted sets. */
 import type { Key } from '../../../../protocol/ids.ts'
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
-import { ALL_KEYS, type Command, keyAt } from '../command.ts'
+import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
 import { integer, toFloat } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { type Scored, scoreOf } from '../sorted-set.ts'
 import type { Space } from '../space.ts'
@@ -63,7 +62,7 @@ function keysCounted(args: Args, at: number): Key[] {
   const count = integer(args, at)
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
   if (count > args.count - at - 1) syntaxError()
-  return Array.from({ length: count }, (_, i) => keyAt(args, at + 1 + i))
+  return keysFrom(args, at + 1, count)
 }
 
 interface Options {
@@ -77,12 +76,8 @@ type Allowed = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 
 /** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
 function optionsIn(args: Args, at: number, count: number, allowed: readonly Allowed[]): Options {
-  let [weights, aggregate, withScores, limit]: [number[], Aggregate, boolean, number] = [
-    [],
-    sum,
-    false,
-    Infinity,
-  ]
+  let weights: number[] = []
+  let [aggregate, withScores, limit] = [sum, false, Infinity]
   for (let i = at; i < args.count; i++) {
     const option = allowed.find((each) => each === args.upper(i))
     const left = args.count - i - 1
@@ -131,8 +126,7 @@ const sorted = (operation: Operation): Command => ({
   run: (space, args, reply) => {
     const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
     const { scores, options } = combineSorted(space, args, { operation, at: 1, allowed })
-    const { withScores } = options
-    showMembers(inOrderOf(scores), reply, { withScores, isNested: reply.protocol === 3 })
+    showMembers(inOrderOf(scores), reply, options)
   },
 })
 
@@ -153,7 +147,7 @@ const sortedStore = (operation: Operation): Command => ({
   },
 })
 
-function countSorted(space: Space, args: Args, reply: ReplyWriter): void {
+const countSorted: Run = (space, args, reply) => {
   const { scores, options } = combineSorted(space, args, { operation: 'inter', at: 1, allowed: ['LIMIT'] })
   reply.integer(Math.min(scores.size, options.limit))
 }
@@ -164,9 +158,6 @@ const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]):
     keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
   )
 
-const allKeys = (args: Args, first: number): Key[] =>
-  Array.from({ length: args.count - first }, (_, i) => keyAt(args, first + i))
-
 /** SUNION, SINTER, SDIFF and, as an intersection of one set, SMEMBERS. */
 const plain = (name: string, operation: Operation, arity = -2): Command => ({
   name,
@@ -176,11 +167,7 @@ const plain = (name: string, operation: Operation, arity = -2): Command => ({
   isProgram: true,
   keys: ALL_KEYS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
-  run: (space, args, reply) => {
-    const found = combinePlain(space, operation, allKeys(args, 1))
-    reply.set(found.size)
-    for (const member of found.keys()) reply.text(member)
-  },
+  run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
 })
 
 /** SUNIONSTORE, SINTERSTORE, SDIFFSTORE. */
@@ -193,7 +180,7 @@ const plainStore = (operation: Operation): Command => ({
   keys: ALL_KEYS,
   summary: 'Combines sets and stores the result.',
   run: (space, args, reply) => {
-    const found = combinePlain(space, operation, allKeys(args, 2))
+    const found = combinePlain(space, operation, keysFrom(args, 2))
     const key = keyAt(args, 1)
     space.delete(key)
     const set = openCollection(space, key, 'set')
@@ -208,10 +195,10 @@ function keysOfCount(args: Args): Key[] {
   const count = countAt(args, 1, 'ERR numkeys should be greater than 0')
   if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
   if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  return allKeys(args, 2).slice(0, count)
+  return keysFrom(args, 2, count)
 }
 
-function countPlain(space: Space, args: Args, reply: ReplyWriter): void {
+const countPlain: Run = (space, args, reply) => {
   const keys = keysOfCount(args)
   const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
   const { size } = combinePlain(space, 'inter', keys)

@@ -1,11 +1,10 @@
 /** Commands on sets. `set-algebra.ts` has those on several at once. */
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { countAt, pick, scan } from './members.ts'
+import { countAt, has, pick, remove, scan, size } from './members.ts'
 
 const SET = { group: 'set', keys: ONE_KEY, isProgram: true } as const
 const READ = { ...SET, flags: ['readonly', 'fast'] } as const
@@ -15,7 +14,7 @@ const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
 const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'set')
 
-function add(space: Space, args: Args, reply: ReplyWriter): void {
+const add: Run = (space, args, reply) => {
   const set = openCollection(space, keyAt(args, 1), 'set')
   let added = 0
   for (const name of args.texts(2)) if (set.get(name) === null && set.set(name, NO_VALUE)) added++
@@ -23,37 +22,26 @@ function add(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(added)
 }
 
-function remove(space: Space, args: Args, reply: ReplyWriter): void {
-  const set = stored(space, args)
-  let count = 0
-  for (const name of args.texts(2)) if (set?.delete(name)) count++
-  if (count > 0) set?.close()
-  reply.integer(count)
-}
-
-function haveMembers(space: Space, args: Args, reply: ReplyWriter): void {
+const haveMembers: Run = (space, args, reply) => {
   const set = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
 /** SPOP key [count]. */
-function pop(space: Space, args: Args, reply: ReplyWriter): void {
+const pop: Run = (space, args, reply) => {
   if (args.count > 3) syntaxError()
   const count = args.count === 3 ? countAt(args, 2) : 1
   const set = stored(space, args)
   const popped = set?.draw(count, () => space.random()).map(({ name }) => name) ?? []
   for (const name of popped) set?.delete(name)
   if (popped.length > 0) set?.close()
-  if (args.count === 3) {
-    reply.set(popped.length)
-    for (const name of popped) reply.text(name)
-  } else if (popped[0] === undefined) reply.null()
-  else reply.text(popped[0])
+  if (args.count === 3) reply.textSet(popped)
+  else reply.textOrNull(popped[0])
 }
 
 /** SMOVE source destination member. */
-function move(space: Space, args: Args, reply: ReplyWriter): void {
+const move: Run = (space, args, reply) => {
   const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
   const name = args.text(3)
   const source = collectionAt(space, from, 'set')
@@ -71,21 +59,9 @@ function move(space: Space, args: Args, reply: ReplyWriter): void {
 
 export const SET_COMMANDS: readonly Command[] = [
   { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', run: add },
-  { ...REMOVE, name: 'srem', arity: -3, summary: 'Deletes members.', run: remove },
-  {
-    ...READ,
-    name: 'scard',
-    arity: 2,
-    summary: 'Counts the members.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
-  },
-  {
-    ...READ,
-    name: 'sismember',
-    arity: 3,
-    summary: 'Tells whether a set has a member.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.get(args.text(2)) ? 1 : 0),
-  },
+  { ...REMOVE, name: 'srem', arity: -3, summary: 'Deletes members.', run: remove('set') },
+  { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: size('set') },
+  { ...READ, name: 'sismember', arity: 3, summary: 'Tells whether a set has a member.', run: has('set') },
   { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: haveMembers },
   { ...REMOVE, name: 'spop', arity: -2, summary: 'Takes random members.', run: pop },
   {

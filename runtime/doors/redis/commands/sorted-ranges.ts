@@ -1,9 +1,8 @@
 /** Commands on ranges of sorted sets. */
-import { type Collection, collectionAt } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, TWO_KEYS } from '../command.ts'
+import { collectionAt } from '../collection.ts'
+import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { membersIn, type Range, type RangeType, rangeAt, type Slice, within } from '../sorted-range.ts'
 import { removeScored } from '../sorted-set.ts'
@@ -11,7 +10,6 @@ import type { Space } from '../space.ts'
 import { showMembers, storeMembers } from './sorted-sets.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY, isProgram: true } as const
-const READ = { ...SORTED, flags: ['readonly'] } as const
 
 /** What the name of a command says about its range. ZRANGE and ZRANGESTORE leave it to their options. */
 interface Form {
@@ -56,50 +54,29 @@ function queryIn(args: Args, form: Form): Query {
   return { range, isReverse, withScores, offset, count }
 }
 
-const show =
-  (form: Omit<Form, 'source'> = {}) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
-    const query = queryIn(args, { ...form, source: 1 })
-    const zset = collectionAt(space, keyAt(args, 1), 'zset')
-    const found = zset === null ? [] : membersIn(zset, query.range, query)
-    showMembers(found, reply, { withScores: query.withScores, isNested: reply.protocol === 3 })
-  }
+/** Finds the members that a request asks for. */
+function membersOf(space: Space, args: Args, form: Form) {
+  const query = queryIn(args, form)
+  const zset = collectionAt(space, keyAt(args, form.source), 'zset')
+  return { query, found: zset === null ? [] : membersIn(zset, query.range, query) }
+}
 
-function store(space: Space, args: Args, reply: ReplyWriter): void {
-  const query = queryIn(args, { source: 2 })
-  const zset = collectionAt(space, keyAt(args, 2), 'zset')
-  const found = zset === null ? [] : membersIn(zset, query.range, query)
+const store: Run = (space, args, reply) => {
+  const { found } = membersOf(space, args, { source: 2 })
   storeMembers(space, keyAt(args, 1), found)
   reply.integer(found.length)
 }
 
-const count =
-  (type: RangeType) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
-    const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = collectionAt(space, keyAt(args, 1), 'zset')
-    let members = 0
-    if (zset !== null) for (const _ of within(zset, range)) members++
-    reply.integer(members)
-  }
-
-const remove =
-  (type: RangeType) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
-    const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset: Collection | null = collectionAt(space, keyAt(args, 1), 'zset')
-    const found = zset === null ? [] : membersIn(zset, range)
-    for (const { name } of found) if (zset !== null) removeScored(zset, name)
-    if (found.length > 0) zset?.close()
-    reply.integer(found.length)
-  }
-
-const reading = (name: string, run: Command['run']): Command => ({
-  ...READ,
+const reading = (name: string, form: Omit<Form, 'source'> = {}): Command => ({
+  ...SORTED,
   name,
   arity: -4,
+  flags: ['readonly'],
   summary: 'Reads a range of members.',
-  ...(run && { run }),
+  run: (space, args, reply) => {
+    const { query, found } = membersOf(space, args, { ...form, source: 1 })
+    showMembers(found, reply, query)
+  },
 })
 
 const counting = (name: string, type: RangeType): Command => ({
@@ -108,7 +85,13 @@ const counting = (name: string, type: RangeType): Command => ({
   arity: 4,
   flags: ['readonly', 'fast'],
   summary: 'Counts the members in a range.',
-  run: count(type),
+  run: (space, args, reply) => {
+    const range = rangeAt(args, type, { min: 2, max: 3 })
+    const zset = collectionAt(space, keyAt(args, 1), 'zset')
+    let members = 0
+    if (zset !== null) for (const _ of within(zset, range)) members++
+    reply.integer(members)
+  },
 })
 
 const removing = (name: string, type: RangeType): Command => ({
@@ -117,16 +100,24 @@ const removing = (name: string, type: RangeType): Command => ({
   arity: 4,
   flags: ['write'],
   summary: 'Deletes a range of members.',
-  run: remove(type),
+  run: (space, args, reply) => {
+    const range = rangeAt(args, type, { min: 2, max: 3 })
+    const zset = collectionAt(space, keyAt(args, 1), 'zset')
+    if (zset === null) return reply.integer(0)
+    const found = membersIn(zset, range)
+    for (const { name } of found) removeScored(zset, name)
+    if (found.length > 0) zset.close()
+    reply.integer(found.length)
+  },
 })
 
 export const SORTED_RANGE_COMMANDS: readonly Command[] = [
-  reading('zrange', show()),
-  reading('zrevrange', show({ type: 'rank', isReverse: true })),
-  reading('zrangebyscore', show({ type: 'score', isReverse: false })),
-  reading('zrevrangebyscore', show({ type: 'score', isReverse: true })),
-  reading('zrangebylex', show({ type: 'name', isReverse: false })),
-  reading('zrevrangebylex', show({ type: 'name', isReverse: true })),
+  reading('zrange'),
+  reading('zrevrange', { type: 'rank', isReverse: true }),
+  reading('zrangebyscore', { type: 'score', isReverse: false }),
+  reading('zrevrangebyscore', { type: 'score', isReverse: true }),
+  reading('zrangebylex', { type: 'name', isReverse: false }),
+  reading('zrevrangebylex', { type: 'name', isReverse: true }),
   counting('zcount', 'score'),
   counting('zlexcount', 'name'),
   removing('zremrangebyrank', 'rank'),

@@ -1,7 +1,7 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
 import type { Key } from '../../../../protocol/ids.ts'
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { latin1, printNumber, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -9,7 +9,7 @@ import type { Args } from '../request-reader.ts'
 import { membersIn } from '../sorted-range.ts'
 import { inOrder, removeScored, type Scored, scoreAt, scoreOf, setScore } from '../sorted-set.ts'
 import type { Space } from '../space.ts'
-import { countAt, type Look, pick, scan } from './members.ts'
+import { countAt, type Look, pick, remove, scan, size } from './members.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY, isProgram: true } as const
 const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
@@ -66,8 +66,8 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 
 /** ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
-  (...given: readonly Option[]) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
+  (...given: readonly Option[]): Run =>
+  (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
     const zset = opened(space, args)
     let [added, changed] = [0, 0]
@@ -86,26 +86,18 @@ const add =
     else reply.double(last)
   }
 
-function remove(space: Space, args: Args, reply: ReplyWriter): void {
-  const zset = stored(space, args)
-  let count = 0
-  for (const name of args.texts(2)) if (zset !== null && removeScored(zset, name)) count++
-  if (count > 0) zset?.close()
-  reply.integer(count)
-}
-
 const showScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
-function getScores(space: Space, args: Args, reply: ReplyWriter): void {
+const getScores: Run = (space, args, reply) => {
   const zset = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) showScore(scoreAt(zset, name), reply)
 }
 
 const rank =
-  (isReverse: boolean) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
+  (isReverse: boolean): Run =>
+  (space, args, reply) => {
     const zset = stored(space, args)
     const name = args.text(2)
     if (zset === null || zset.get(name) === null) return reply.null()
@@ -119,8 +111,8 @@ const rank =
 
 /** ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
-  (isReverse: boolean) =>
-  (space: Space, args: Args, reply: ReplyWriter): void => {
+  (isReverse: boolean): Run =>
+  (space, args, reply) => {
     if (args.count > 3) syntaxError()
     const hasCount = args.count === 3
     const count = hasCount ? countAt(args, 2) : 1
@@ -129,7 +121,7 @@ const pop =
     const popped = zset === null || count === 0 ? [] : membersIn(zset, all, { isReverse, offset: 0, count })
     for (const { name } of popped) if (zset !== null) removeScored(zset, name)
     if (popped.length > 0) zset?.close()
-    showMembers(popped, reply, { withScores: true, isNested: hasCount && reply.protocol === 3 })
+    showMembers(popped, reply, { withScores: true }, hasCount && reply.protocol === 3)
   }
 
 /** Makes a sorted set of members, in place of what the key holds. */
@@ -145,7 +137,8 @@ export function storeMembers(space: Space, key: Key, members: readonly Scored[])
 export function showMembers(
   members: readonly Scored[],
   reply: ReplyWriter,
-  { withScores, isNested }: { readonly withScores: boolean; readonly isNested: boolean },
+  { withScores }: { readonly withScores: boolean },
+  isNested = reply.protocol === 3,
 ): void {
   reply.array(withScores && !isNested ? 2 * members.length : members.length)
   for (const { name, score } of members) {
@@ -165,14 +158,8 @@ const LOOK: Look = {
 export const SORTED_SET_COMMANDS: readonly Command[] = [
   { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', run: add() },
   { ...ADD, name: 'zincrby', arity: 4, summary: 'Adds to the score of a member.', run: add('INCR') },
-  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove },
-  {
-    ...READ,
-    name: 'zcard',
-    arity: 2,
-    summary: 'Counts the members.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
-  },
+  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove('zset', removeScored) },
+  { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size('zset') },
   {
     ...READ,
     name: 'zscore',

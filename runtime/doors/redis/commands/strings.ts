@@ -4,7 +4,16 @@ import { isRoot } from '../../../../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned, WriteResult } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
-import { ALL_KEYS, type Command, type HeadOperation, keyAt, ONE_KEY, PAIRS, type Steps } from '../command.ts'
+import {
+  ALL_KEYS,
+  type Command,
+  type HeadOperation,
+  keyAt,
+  ONE_KEY,
+  PAIRS,
+  type Run,
+  type Steps,
+} from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, TOO_LONG, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -103,7 +112,7 @@ const append = (args: Args): HeadOperation => ({
 
 const bytesOf = (space: Space, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
 
-function setRange(space: Space, args: Args, reply: ReplyWriter): void {
+const setRange: Run = (space, args, reply) => {
   const offset = integer(args, 2)
   if (offset < 0) throw new ReplyError('ERR offset is out of range')
   const key = keyAt(args, 1)
@@ -118,7 +127,7 @@ function setRange(space: Space, args: Args, reply: ReplyWriter): void {
   reply.integer(value.length)
 }
 
-function getWithExpiry(space: Space, args: Args, reply: ReplyWriter): void {
+const getWithExpiry: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   let expiry: Expiry | null = null
@@ -131,7 +140,7 @@ function getWithExpiry(space: Space, args: Args, reply: ReplyWriter): void {
   if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
 }
 
-function getRange(space: Space, args: Args, reply: ReplyWriter): void {
+const getRange: Run = (space, args, reply) => {
   const [first, last] = [integer(args, 2), integer(args, 3)]
   const value = bytesOf(space, keyAt(args, 1))
   const { length } = value
@@ -141,7 +150,7 @@ function getRange(space: Space, args: Args, reply: ReplyWriter): void {
   reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
 }
 
-function getAll(space: Space, args: Args, reply: ReplyWriter): void {
+const getAll: Run = (space, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
     const value = space.item(keyAt(args, i))?.value ?? null

@@ -3,9 +3,8 @@
 import type { TrackingMode } from '../client-state.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Session } from '../session.ts'
+import type { Now, Session } from '../session.ts'
 import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */
@@ -64,11 +63,10 @@ function refuseOverlap(provided: readonly string[], existing: readonly string[])
   }
 }
 
-function setTracking(session: Session, args: Args, reply: ReplyWriter): void {
+const setTracking: Now = (session, args, reply) => {
   const { tracking } = session.door
   const wanted = args.upper(2)
   if (wanted === 'OFF') {
-    session.tracking = null
     session.caching = null
     tracking.end(session)
     return reply.ok()
@@ -86,7 +84,7 @@ function setTracking(session: Session, args: Args, reply: ReplyWriter): void {
   reply.ok()
 }
 
-function setCaching(session: Session, args: Args, reply: ReplyWriter): void {
+const setCaching: Now = (session, args, reply) => {
   const opt = session.tracking?.opt ?? null
   if (opt === null)
     throw new ReplyError(
@@ -102,8 +100,9 @@ function setCaching(session: Session, args: Args, reply: ReplyWriter): void {
   reply.ok()
 }
 
-/** The connection that is told: -1 without tracking, 0 if it is the same one. */
-const redirectOf = ({ tracking }: Session): number => (tracking === null ? -1 : (tracking.redirect ?? 0))
+/** The connection that is told: -1 without tracking, 0 if it is this one. */
+export const redirectOf = ({ tracking }: Session): number =>
+  tracking === null ? -1 : (tracking.redirect ?? 0)
 
 function flagsOf({ tracking, caching }: Session): string[] {
   if (tracking === null) return ['off']
@@ -117,17 +116,15 @@ function flagsOf({ tracking, caching }: Session): string[] {
   ]
 }
 
-function showTracking(session: Session, _: Args, reply: ReplyWriter): void {
-  const flags = flagsOf(session)
+const showTracking: Now = (session, _, reply) => {
+  const { broadcast = false, prefixes = [] } = session.tracking ?? {}
   reply.map(3)
   reply.text('flags')
-  reply.set(flags.length)
-  for (const flag of flags) reply.text(flag)
-  reply.text('redirect')
-  reply.integer(redirectOf(session))
-  reply.text('prefixes')
-  const { broadcast = false, prefixes = [] } = session.tracking ?? {}
-  reply.texts(broadcast && prefixes.length === 0 ? [''] : prefixes)
+  reply.textSet(flagsOf(session))
+  reply.pairs({
+    redirect: redirectOf(session),
+    prefixes: broadcast && prefixes.length === 0 ? [''] : prefixes,
+  })
 }
 
 export const TRACKING: Subcommands = {

@@ -1,7 +1,5 @@
-/** MULTI, EXEC and WATCH on keys of one slot, with optimistic locking as in Redis. */
-import type { Key } from '../../../../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX } from '../../../../protocol/limits.ts'
-import { ALL_KEYS, keyAt, type Request } from '../command.ts'
+import { ALL_KEYS, keysFrom, type Request } from '../command.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
@@ -17,7 +15,7 @@ const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 async function watch(session: Session, args: Args): Promise<Answer> {
   const { multi, door } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
-  const keys: Key[] = Array.from({ length: args.count - 1 }, (_, i) => keyAt(args, i + 1))
+  const keys = keysFrom(args, 1)
   const { chain } = door.routeFor(session, WATCH, keys)
   const fresh = keys.filter((key) => !multi.watched.has(key))
   if (fresh.length + multi.watched.size > WATCHED_MAX)

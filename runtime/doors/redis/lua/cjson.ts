@@ -173,8 +173,7 @@ class JsonWriter {
   }
 
   #refuse(index: number, reason: string): never {
-    const { api } = this.#lua
-    const type = this.#lua.textAt(api.lua_typename(this.#thread, api.lua_type(this.#thread, index)))
+    const type = this.#lua.typeName(this.#thread, index)
     return this.#lua.fail(this.#thread, `Cannot serialise ${type}: ${reason}`)
   }
 

@@ -184,13 +184,11 @@ class Unpacker {
   }
 
   #unsigned(bytes: 1 | 2 | 4): number {
-    const at = this.#take(bytes)
-    return this.#lua.buffer.readUIntBE(at, bytes)
+    return this.#lua.buffer.readUIntBE(this.#take(bytes), bytes)
   }
 
   #signed(bytes: 1 | 2 | 4): number {
-    const at = this.#take(bytes)
-    return this.#lua.buffer.readIntBE(at, bytes)
+    return this.#lua.buffer.readIntBE(this.#take(bytes), bytes)
   }
 
   /** Reads one value and pushes it. */
@@ -216,19 +214,10 @@ class Unpacker {
   }
 
   #number(type: number): number {
-    if (type === 0xca) {
-      const at = this.#take(4)
-      return this.#lua.buffer.readFloatBE(at)
-    }
-    if (type === 0xcb) {
-      const at = this.#take(8)
-      return this.#lua.buffer.readDoubleBE(at)
-    }
-    if (type === 0xcf || type === 0xd3) {
-      // Redis reads both as signed.
-      const at = this.#take(8)
-      return Number(this.#lua.buffer.readBigInt64BE(at))
-    }
+    if (type === 0xca) return this.#lua.buffer.readFloatBE(this.#take(4))
+    if (type === 0xcb) return this.#lua.buffer.readDoubleBE(this.#take(8))
+    // Redis reads both as signed.
+    if (type === 0xcf || type === 0xd3) return Number(this.#lua.buffer.readBigInt64BE(this.#take(8)))
     return type < 0xd0 ? this.#unsigned(WIDTHS[type - 0xcc] ?? 1) : this.#signed(WIDTHS[type - 0xd0] ?? 1)
   }
 

@@ -8,6 +8,7 @@ import { addLibraries, type Library } from './library.ts'
 import { LuaToReply } from './lua-to-reply.ts'
 import { type Bounds, GLOBALS, Machine, REGISTRY, ScriptStopped, TYPE } from './machine.ts'
 import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger, sha1 } from './redis-library.ts'
+import { pushField } from './reply-to-lua.ts'
 import { SealedTables } from './sealed-tables.ts'
 import { functionIn, withoutShebang } from './shebang.ts'
 import { stringLibrary } from './string-library.ts'
@@ -112,10 +113,7 @@ export class Environment {
     const { api } = lua
     this.#place = this.#findPlace(thread)
     if (api.lua_type(thread, 1) === TYPE.table) return 1
-    api.lua_createtable(thread, 0, 1)
-    lua.pushText(thread, 'err')
-    lua.pushText(thread, `ERR ${this.#describe(thread)}`)
-    api.lua_rawset(thread, -3)
+    pushField(lua, thread, 'err', `ERR ${this.#describe(thread)}`)
     return 1
   }
 
@@ -124,7 +122,7 @@ export class Environment {
     const type = api.lua_type(thread, 1)
     if (type === TYPE.boolean) return api.lua_toboolean(thread, 1) === 1 ? 'true' : 'false'
     if (type === TYPE.string || type === TYPE.number) return this.lua.text(thread, 1)
-    return type === TYPE.nil ? 'nil' : this.lua.textAt(api.lua_typename(thread, type))
+    return this.lua.typeName(thread, 1)
   }
 
   /** Finds the line with the error. For a function of C, that is the line that has called it. */

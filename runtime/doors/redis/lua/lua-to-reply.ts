@@ -2,7 +2,6 @@
 import { printNumber } from '../numbers.ts'
 import { ReplyWriter } from '../reply-writer.ts'
 import { type Machine, REGISTRY, TYPE } from './machine.ts'
-import { truncated } from './numbers.ts'
 
 const [STEPS_PER_VALUE, STEPS_PER_TABLE] = [10, 100]
 /** Fields that say how a table is written. */
@@ -179,4 +178,11 @@ export class LuaToReply {
       this.#value()
     }
   }
+}
+
+/** Turns a number into a 64-bit integer as a processor does: what does not fit becomes the least one. */
+function truncated(number: number): number | bigint {
+  const whole = Math.trunc(number)
+  if (Number.isSafeInteger(whole)) return whole
+  return Math.abs(whole) < 2 ** 63 ? BigInt(whole) : -(2n ** 63n)
 }

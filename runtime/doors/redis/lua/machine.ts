@@ -260,6 +260,11 @@ export class Machine {
     return this.buffer.toString('latin1', at, this.buffer.indexOf(0, at))
   }
 
+  /** Returns Lua's name for the type of a value on the stack. */
+  typeName(thread: number, index: number): string {
+    return this.textAt(this.api.lua_typename(thread, this.api.lua_type(thread, index)))
+  }
+
   /** Reads a 32-bit integer in the memory. */
   integerAt(at: number): number {
     return this.buffer.readInt32LE(at)

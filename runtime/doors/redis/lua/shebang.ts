@@ -7,8 +7,14 @@ import { splitLine } from '../request-reader.ts'
 /** A script cannot run as it is written. Nothing of it has run. */
 export class ScriptRefused extends ReplyError {}
 
-const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const
-type ScriptFlag = (typeof FLAGS)[number]
+export const SCRIPT_FLAGS = [
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+] as const
+type ScriptFlag = (typeof SCRIPT_FLAGS)[number]
 
 /**
  * Reads the flags of a script.
@@ -30,7 +36,7 @@ export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
     const names = option.slice('flags='.length)
     if (names === '') continue
     for (const name of names.split(',')) {
-      const flag = FLAGS.find((known) => known === name)
+      const flag = SCRIPT_FLAGS.find((known) => known === name)
       if (flag === undefined) throw new ScriptRefused(`ERR Unexpected flag in script shebang: ${name}`)
       flags.add(flag)
     }

@@ -158,10 +158,8 @@ function computed(lua: Machine, thread: number, matcher: Matcher, from: number, 
     api.lua_gettable(thread, 3)
   }
   const keeps = api.lua_toboolean(thread, -1) === 0
-  if (!keeps && api.lua_isstring(thread, -1) === 0) {
-    const type = lua.textAt(api.lua_typename(thread, api.lua_type(thread, -1)))
-    return lua.fail(thread, `invalid replacement value (a ${type})`)
-  }
+  if (!keeps && api.lua_isstring(thread, -1) === 0)
+    return lua.fail(thread, `invalid replacement value (a ${lua.typeName(thread, -1)})`)
   const replacement = keeps ? null : lua.text(thread, -1)
   api.lua_settop(thread, -2)
   return replacement

@@ -42,10 +42,6 @@ const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
 
 export function skipModule(reader: RdbReader): void {
   reader.length() // the module
-  skipModuleValues(reader)
-}
-
-function skipModuleValues(reader: RdbReader): void {
   for (let kind = reader.length(); kind !== END; kind = reader.length()) {
     if (kind === INTEGER || kind === UNSIGNED) reader.length()
     else if (kind === FLOAT) reader.take(4)
