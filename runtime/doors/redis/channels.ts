@@ -18,7 +18,7 @@ const HEAD_BYTES = 5
 const PUBLISHED = ['channels', 'shardChannels'] as const
 const EVENTS = '__key'
 
-/** The longest key, with room for `__keyspace@0__:` before it. */
+/** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
 const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
 /** Memory for a subscription besides its name; an estimate. */
 const PLACE_BYTES = 100

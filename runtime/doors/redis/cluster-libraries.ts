@@ -13,7 +13,7 @@ import {
 } from './libraries.ts'
 import { ReplyError } from './reply-error.ts'
 
-/** Somebody else may change the libraries at the same time. */
+/** A change is tried this often, because somebody else may change the libraries at the same time. */
 const TRIES_MAX = 10
 
 export class ClusterLibraries implements LibraryKeeper {
@@ -56,7 +56,7 @@ export class ClusterLibraries implements LibraryKeeper {
   }
 }
 
-/** @returns null for this error. @throws {ReplyError} the coordinators did not answer, or refused. */
+/** Awaits a request; null means the expected error. @throws {ReplyError} it has failed in another way. */
 async function answered<Result>(
   request: Promise<Result>,
   expected: CoordinatorErrorCode,
@@ -71,7 +71,7 @@ async function answered<Result>(
   }
 }
 
-/** @throws {ReplyError} somebody has written something else there. */
+/** Reads the libraries in their znode. @throws {ReplyError} somebody has written something else there. */
 function librariesIn(znode: Znode | null): Libraries {
   if (znode === null) return new Map()
   const codes = textsIn(Buffer.from(znode.data).toString('utf8'))

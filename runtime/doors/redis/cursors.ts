@@ -28,7 +28,7 @@ export class Cursors {
   readonly #owner: number
   readonly #scans = new Map<number, { readonly cursor: string; readonly place: Place }>()
 
-  /** @param owner - the name of the user who scans. */
+  /** Makes the cursors of the user with this name. */
   constructor(owner: string) {
     this.#owner = hashOf(owner, OWNERS)
   }
@@ -59,7 +59,7 @@ export class Cursors {
   }
 }
 
-/** @param next - null: the beginning of the chain. */
+/** Hashes the next key of a scan. Null stands for the beginning of the chain. */
 export const anchorOf = (chain: ChainId, next: Key | null): number =>
   hashOf(`${chain}/${next ?? ''}`, ANCHORS)
 

@@ -33,7 +33,7 @@ const CLASS_OF = {
 } as const
 type Event = keyof typeof CLASS_OF
 
-/** What is told of a new member of a collection, and of one that is gone. */
+/** The events for a new member of a collection, and for a deleted one. */
 const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> = {
   hash: ['hset', 'hdel'],
   set: ['sadd', 'srem'],
@@ -65,7 +65,7 @@ export class KeyspaceEvents {
   readonly #proxies: boolean
   readonly #feeds: ChangeFeeds
 
-  /** @param proxies - whether this door sends the events of all chains, and of all databases. */
+  /** A door that `proxies` sends the events of all chains, and of all databases. */
   constructor(store: RedisStore, topology: Topology, channels: Channels, proxies: boolean) {
     this.#proxies = proxies
     this.#channels = channels

@@ -38,7 +38,7 @@ export interface LibraryKeeper {
   follow?(client: CoordinatorClient): void
 }
 
-/** All libraries together, because each server keeps them in memory, and one znode holds them. */
+/** Limit for all libraries together, because each server keeps them in memory, and one znode holds them. */
 const CODE_BYTES_MAX = 512 * 1024
 const NAME = /^[A-Za-z0-9_]+$/
 const WRONG_NAME =
@@ -49,12 +49,12 @@ let known: Libraries = new Map()
 
 export const knownLibraries = (): Libraries => known
 
-/** @throws {ReplyError} they are too long, or a function is in two of them. Then nothing changes. */
+/** Replaces the libraries that this process knows. If `checked` refuses them, nothing changes. */
 export function learnLibraries(libraries: Libraries): void {
   known = checked(libraries)
 }
 
-/** @throws {ReplyError} they are too long, or a function is in two of them. */
+/** Checks libraries. @throws {ReplyError} they are too long, or a function is in two of them. */
 export function checked(libraries: Libraries): Libraries {
   const names = new Set<string>()
   let bytes = 0
@@ -100,7 +100,7 @@ export function libraryOf(code: string): Library {
   return { name, code, functions: functionsIn(name, code) }
 }
 
-/** Everything behind the first line, with the end of that line. */
+/** Returns everything behind the first line, with the end of that line. */
 const bodyOf = (code: string): string => code.slice(code.indexOf('\n'))
 
 /** Reads the first line of a library, such as `#!lua name=mylib`. */
@@ -120,7 +120,7 @@ function nameOf(code: string): string {
   return name
 }
 
-/** One line of Lua, so that the lines of the library keep their numbers. */
+/** Joins Lua into one line, so that the lines of the library keep their numbers. */
 const oneLine = (lua: string): string => lua.trim().replace(/\s*\n\s*/g, ' ')
 
 /** Lua that collects name, description and flags of each function that a library registers. */

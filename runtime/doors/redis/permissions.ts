@@ -6,7 +6,7 @@ import { type Command, fullName, keysOf } from './command.ts'
 import { prefixOf } from './glob.ts'
 import type { Args } from './request-reader.ts'
 
-/** Why a command is not allowed. */
+/** The reason why a command is not allowed. */
 interface Refusal {
   /** The error for the client. */
   readonly text: string

@@ -2,7 +2,7 @@
  * A store with the keys of all servers. It asks other servers through a native client, which also retries.
  */
 import { randomBytes } from 'node:crypto'
-import type { Place } from '../../../client/core/events.ts'
+import type { Operation, Place } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { createClientState } from '../../../client/core/state.ts'
 import { Engine } from '../../../client/engine.ts'
@@ -27,8 +27,6 @@ import { openClientTransport } from '../../../transport/open-client.ts'
 import type { TlsSource } from '../../../transport/tls-options.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ReadDone, RedisStore, WriteDone } from './store.ts'
-
-type Request = Parameters<Engine['submit']>[0]
 
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
@@ -144,7 +142,10 @@ export class ProxyStore implements RedisStore {
   }
 
   /** Gives a request to the client. The order of calls is kept, and so that of a connection's requests. */
-  #submit<Result>(request: (id: Request['id']) => Request, done: (result: Result | Failure) => void): void {
+  #submit<Result>(
+    request: (id: Operation['id']) => Operation,
+    done: (result: Result | Failure) => void,
+  ): void {
     const use = (engine: Engine) =>
       engine.submit(request(engine.newId()), {
         done: (result) => done(result as Result),

@@ -30,7 +30,7 @@ interface Run {
 
 interface ReadItem {
   readonly command: Command
-  /** They are empty for commands that show the one value that they read. */
+  /** The arguments are empty for commands that show the one value that they read. */
   readonly args: Args
   readonly keyCount: number
   readonly onShown: Read['onShown']
@@ -65,7 +65,7 @@ export class ReadRuns {
   #asked = false
   #keysMax: number = LIMITS.readKeysFirst
 
-  /** @param answered - called from inside the store. @param slice - limits the time for writing replies. */
+  /** The store calls `answered` from inside. The slice limits the time for writing replies. */
   constructor(session: Session, answered: () => void, slice: Slice) {
     this.#session = session
     this.#door = session.door
@@ -158,7 +158,7 @@ export class ReadRuns {
     })
   }
 
-  /** @returns whether all replies of the run were written; if not, the slice is over. */
+  /** Writes the replies of a run. @returns false if the slice is over before the last one. */
   #show(run: Run, result: ReadResult | Failure, reply: ReplyWriter): boolean {
     const made =
       run.isProgram && result.type === 'values' ? repliesOfRead(result, run.items.length) : undefined

@@ -85,7 +85,7 @@ export function commandOf(args: Args): SessionCommand {
 }
 
 /** Finds the command that a request names, whatever arguments follow. */
-export function findCommand(args: Args): SessionCommand | null {
+function findCommand(args: Args): SessionCommand | null {
   const { buffer } = args
   const start = args.starts[0] ?? 0
   const length = args.length(0)

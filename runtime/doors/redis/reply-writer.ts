@@ -19,7 +19,7 @@ export class ReplyWriter {
   #length = 0
   readonly #bytesMax: number
 
-  /** @param bytesMax - a reply beyond this length throws `ReplyTooLong`. Default: no limit. */
+  /** Replies beyond `bytesMax` throw `ReplyTooLong`. Default: no limit. */
   constructor(bytes = FIRST_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
     this.#buffer = Buffer.allocUnsafeSlow(bytes)
     this.#bytesMax = bytesMax
@@ -101,7 +101,7 @@ export class ReplyWriter {
     this.#latin('+OK\r\n')
   }
 
-  /** @param text - its first word is the error code, as in `ERR syntax error`. */
+  /** Writes an error. Its first word is the error code, as in `ERR syntax error`. */
   error(text: string): void {
     this.#latin(`-${text.replace(/[\r\n]/g, ' ')}\r\n`)
   }

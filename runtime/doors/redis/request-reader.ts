@@ -128,7 +128,7 @@ export class RequestReader {
   isStrangers = false
   readonly #limits: RequestLimits
   #buffer: Buffer = NOTHING
-  /** Whether it may be written to behind `#end`. */
+  /** Whether this reader has allocated the buffer, so that it may write behind `#end`. */
   #own = false
   /** Positions in the buffer: beginning of the request, next byte to read, and end of the bytes. */
   #start = 0

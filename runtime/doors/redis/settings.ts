@@ -40,7 +40,7 @@ export const LIMITS = {
   outputBytesMax: 64 * 1024 * 1024,
   /** Writes of one connection that are on their way through the chain at a time. */
   writesMax: 1024,
-  /** The same for all connections of a user: a quarter of the writes that may wait for commit in a chain. */
+  /** Writes of one user that are on their way at a time: a quarter of those that may wait in a chain. */
   writesOfUserMax: 16_384,
   /** Reads in a row that may follow a connection's write down the chain. More are cheaper if they wait. */
   readsBehindWriteMax: 64,

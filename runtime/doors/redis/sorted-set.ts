@@ -15,7 +15,7 @@ const SCORE_BYTES = 8
 
 /** The first bit, which is set in the places of positive numbers. */
 const SIGN = 1n << 63n
-/** Behind the places of all scores. */
+/** This place is greater than the places of all scores. */
 const END = (1n << 64n) - 1n
 
 const view = new DataView(new ArrayBuffer(SCORE_BYTES))

@@ -63,7 +63,7 @@ export class Space {
   #firstPageAtMs: number | null = null
   #firstCpuMs: number | null = null
 
-  /** @param seed - changes what `random` draws. Only a program that writes nothing may have one. */
+  /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
   constructor(state: ProcedureState, seed = 0, user: Principal | null = null) {
     this.#state = state
     this.#seed = seed

@@ -8,7 +8,7 @@ export interface StrangersOptions {
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
 export class Strangers {
   readonly #options: StrangersOptions
-  /** The oldest first. */
+  /** The oldest connection comes first. */
   readonly #waiting = new Map<
     object,
     { readonly cutOff: (reason: string) => void; readonly timer: NodeJS.Timeout }
@@ -18,7 +18,7 @@ export class Strangers {
     this.#options = options
   }
 
-  /** @param cutOff - closes the connection. It is called at most once, and never during this call. */
+  /** Starts the timer of a connection. `cutOff` closes it: at most once, and never during this call. */
   add(connection: object, cutOff: (reason: string) => void): void {
     const { countMax, timeoutMs } = this.#options
     this.forget(connection)

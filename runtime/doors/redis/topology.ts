@@ -141,7 +141,7 @@ export class Topology {
     return this.#store.view.redisAddress(server)
   }
 
-  /** @param follows - the second port of the server. */
+  /** Makes the id of a server in the Redis Cluster or, if `follows`, the id of the server's second port. */
   idOf(server: ServerId, follows = false): string {
     const name = `${this.#store.view.map.clusterId}/${server}${follows ? '/follows' : ''}`
     return createHash('sha1').update(name).digest('hex')

@@ -58,7 +58,7 @@ export class Tracking {
   readonly #readBytesMax: number
   readonly #clients = new Map<ClientState, Reader>()
   readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
-  /** Those that are told of all keys with some prefix. */
+  /** The clients that are told of all keys with some prefix. */
   readonly #broadcasts = new Set<ClientState>()
   /** The seq up to which each chain's changes have been told. */
   readonly #told = new Map<ChainId, number>()
@@ -204,7 +204,7 @@ export class Tracking {
     for (const client of this.#clients.keys()) this.#tell(client, null)
   }
 
-  /** @param keys - null: all keys. */
+  /** Tells a client to forget these keys, or all keys if `keys` is null. */
   #tell(client: ClientState, keys: readonly Key[] | null): void {
     const { tracking } = client
     if (tracking === null || client.closed) return

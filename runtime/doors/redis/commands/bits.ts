@@ -7,7 +7,7 @@ import type { Args } from '../request-reader.ts'
 import { KEEP, NEVER } from '../space.ts'
 
 const EMPTY = new Uint8Array(0)
-/** The limit of Redis. */
+/** Greatest offset of a bit that Redis allows. */
 const OFFSET_MAX = 2 ** 32 - 1
 
 export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1

@@ -16,7 +16,7 @@ import { scoreOf, setScore } from '../sorted-set.ts'
 import { NEVER, type Space } from '../space.ts'
 import { expiryAt } from './set-options.ts'
 
-/** One program cannot write more. */
+/** Most members that RESTORE takes, because one program cannot write more. */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
 
 const dump: Run = (space, args, reply) => {
@@ -73,7 +73,7 @@ function restoreOptions(args: Args): RestoreOptions {
   return { replaces: given.has('REPLACE'), isAbsolute: given.has('ABSTTL') }
 }
 
-/** RESTORE key ttl payload [options]. */
+/** Runs RESTORE key ttl payload [options]. */
 const restore: Run = (space, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
   const key = keyAt(args, 1)

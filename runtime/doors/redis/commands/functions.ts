@@ -13,7 +13,7 @@ import type { Answer, Session, SessionCommand } from '../session.ts'
 import { byName, refusing, type Subcommands } from './container.ts'
 import { asEval, keysGiven } from './scripts.ts'
 
-/** FUNCTION LOAD [REPLACE] code. */
+/** Runs FUNCTION LOAD [REPLACE] code. */
 async function load({ door }: Session, args: Args): Promise<Answer> {
   const replaces = args.count === 4 && args.upper(2) === 'REPLACE'
   if (args.count > 3 && !replaces) throw new ReplyError(`ERR Unknown option given: ${args.text(2)}`)
@@ -42,7 +42,7 @@ async function flush({ door }: Session, args: Args): Promise<Answer> {
   return (reply) => reply.ok()
 }
 
-/** FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]. */
+/** Runs FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]. */
 async function restore({ door }: Session, args: Args): Promise<Answer> {
   const policy = args.count === 4 ? args.upper(3) : 'APPEND'
   if (args.count > 4 || !/^(FLUSH|APPEND|REPLACE)$/.test(policy))
@@ -65,7 +65,7 @@ function codesIn(args: Args): readonly string[] {
   throw new ReplyError('ERR DUMP payload version or checksum are wrong')
 }
 
-/** FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]. */
+/** Runs FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]. */
 function list(args: Args, reply: ReplyWriter): void {
   let pattern: string | null = null
   let withCode = false

@@ -162,7 +162,7 @@ export const linesOf = (fields: Fields): string =>
     .map(([name, value]) => `${name}:${value}\r\n`)
     .join('')
 
-/** @param wanted - names of sections. None, `all`, `default` and `everything` mean all sections. */
+/** Writes the wanted sections. No name, `all`, `default` and `everything` mean all sections. */
 export function informationOf(session: Session, wanted: readonly string[]): string {
   const names = wanted.map((name) => name.toLowerCase())
   const all = names.length === 0 || names.some((name) => ['all', 'default', 'everything'].includes(name))

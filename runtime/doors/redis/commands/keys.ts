@@ -48,7 +48,7 @@ const count = (name: string): Command => ({
     reply.integer(keysFrom(args, 1).filter((key) => space.item(key) !== null).length),
 })
 
-/** TTL, PTTL, EXPIRETIME and PEXPIRETIME. @param toReply - computes the reply from the time of expiry. */
+/** Makes TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
 const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): Command => ({
   ...READ,
   name,

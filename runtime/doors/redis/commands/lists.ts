@@ -16,7 +16,7 @@ const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
 const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'list')
 
-/** LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
+/** Makes LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   ...ADD,
   name,
@@ -32,7 +32,7 @@ const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   },
 })
 
-/** LPOP and RPOP: key [count]. */
+/** Makes LPOP and RPOP: key [count]. */
 const popping = (name: string, end: End): Command => ({
   ...LIST,
   name,
@@ -99,7 +99,7 @@ const set: Run = (space, args, reply) => {
   reply.ok()
 }
 
-/** LINSERT key BEFORE|AFTER pivot item. */
+/** Runs LINSERT key BEFORE|AFTER pivot item. */
 const insert: Run = (space, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') syntaxError()
@@ -134,7 +134,7 @@ function indicesOf(list: Collection, item: string, { isReverse, count, itemsMax 
   return count === 0 ? found : found.slice(0, count)
 }
 
-/** LREM key count item. A negative count begins at the end. */
+/** Runs LREM key count item. A negative count begins at the end. */
 const remove: Run = (space, args, reply) => {
   const count = integer(args, 2)
   const list = stored(space, args)
@@ -154,7 +154,7 @@ const remove: Run = (space, args, reply) => {
 const RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
-/** LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
+/** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
 const position: Run = (space, args, reply) => {
   let [rank, itemsMax]: [number, number] = [1, 0]
   let count: number | null = null
@@ -183,7 +183,7 @@ function endAt(args: Args, index: number): End {
   return end === 'left' || end === 'right' ? end : syntaxError()
 }
 
-/** LMOVE and RPOPLPUSH: source destination. */
+/** Runs LMOVE and RPOPLPUSH: source destination. */
 function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly [End, End]): void {
   const source = stored(space, args)
   if (source === null) return reply.null()

@@ -11,10 +11,10 @@ import type { Args } from '../request-reader.ts'
 /** The form in which a type shows a member besides its name. */
 export interface Look {
   readonly type: CollectionType
-  /** The option that asks for it where members are picked. The members of a set have only names. */
+  /** The option that asks for the values of random members. The members of a set have only names. */
   readonly option?: string
   readonly show?: (value: Uint8Array, reply: ReplyWriter) => void
-  /** The same as a string, which scans show. */
+  /** Turns the value of a member into the string that a scan shows. */
   readonly bytes?: (value: Uint8Array) => Uint8Array
 }
 
@@ -55,8 +55,8 @@ export const remove =
 const REPEATED_MAX = 10_000
 
 /**
- * HRANDFIELD, SRANDMEMBER, ZRANDMEMBER: key [count [option]]. A negative count may show a member several
- * times.
+ * Makes HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. A negative count may show a member
+ * several times.
  */
 export const pick =
   ({ type, option, show }: Look): Run =>
@@ -87,7 +87,7 @@ const COUNT = 10
 /** A scan returns fewer members than it is asked for if they are as large as this together. */
 const SCANNED_BYTES = 1024 * 1024
 
-/** HSCAN, SSCAN, ZSCAN: key cursor [MATCH pattern] [COUNT count]. A cursor is the next member's place. */
+/** Makes HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. A cursor is the next member's place. */
 export const scan =
   ({ type, bytes }: Look): Run =>
   (space, args, reply) => {

@@ -306,7 +306,7 @@ async function flush(session: Session, args: Args): Promise<Answer> {
   return (reply) => reply.ok()
 }
 
-/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
+/** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
 export async function keysInSlot(session: Session, args: Args): Promise<Key[]> {
   const slot = Number(toInt64(args.text(2)) ?? -1n)
   if (slot < 0 || slot > 16_383) throw new ReplyError('ERR Invalid slot')

@@ -75,7 +75,7 @@ const SLOWLOG: Subcommands = {
 
 const LONGEST_SLEEP_S = 10
 
-/** DEBUG SLEEP, for tests: only this connection sleeps. */
+/** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
 async function debug(_: Session, args: Args) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {

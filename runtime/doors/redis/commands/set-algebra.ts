@@ -114,7 +114,7 @@ function combineSorted(
 
 const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
 
-/** ZUNION, ZINTER, ZDIFF. */
+/** Makes ZUNION, ZINTER or ZDIFF. */
 const sorted = (operation: Operation): Command => ({
   name: `z${operation}`,
   arity: -3,
@@ -130,7 +130,7 @@ const sorted = (operation: Operation): Command => ({
   },
 })
 
-/** ZUNIONSTORE, ZINTERSTORE, ZDIFFSTORE. */
+/** Makes ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
 const sortedStore = (operation: Operation): Command => ({
   name: `z${operation}store`,
   arity: -4,
@@ -158,7 +158,7 @@ const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]):
     keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
   )
 
-/** SUNION, SINTER, SDIFF and, as an intersection of one set, SMEMBERS. */
+/** Makes SUNION, SINTER, SDIFF and, as an intersection of one set, SMEMBERS. */
 const plain = (name: string, operation: Operation, arity = -2): Command => ({
   name,
   arity,
@@ -170,7 +170,7 @@ const plain = (name: string, operation: Operation, arity = -2): Command => ({
   run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
 })
 
-/** SUNIONSTORE, SINTERSTORE, SDIFFSTORE. */
+/** Makes SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
 const plainStore = (operation: Operation): Command => ({
   name: `s${operation}store`,
   arity: -3,

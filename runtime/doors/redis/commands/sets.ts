@@ -28,7 +28,7 @@ const haveMembers: Run = (space, args, reply) => {
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
-/** SPOP key [count]. */
+/** Runs SPOP key [count]. */
 const pop: Run = (space, args, reply) => {
   if (args.count > 3) syntaxError()
   const count = args.count === 3 ? countAt(args, 2) : 1
@@ -40,7 +40,7 @@ const pop: Run = (space, args, reply) => {
   else reply.textOrNull(popped[0])
 }
 
-/** SMOVE source destination member. */
+/** Runs SMOVE source destination member. */
 const move: Run = (space, args, reply) => {
   const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
   const name = args.text(3)

@@ -64,7 +64,7 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
   return (options.has('GT') && next <= old) || (options.has('LT') && next >= old) ? null : next
 }
 
-/** ZADD and, with INCR as a given option, ZINCRBY. */
+/** Makes ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
   (...given: readonly Option[]): Run =>
   (space, args, reply) => {
@@ -109,7 +109,7 @@ const rank =
     reply.integer(isReverse ? zset.size - 1 - before : before)
   }
 
-/** ZPOPMIN and ZPOPMAX: key [count]. */
+/** Makes ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
   (isReverse: boolean): Run =>
   (space, args, reply) => {

@@ -59,7 +59,7 @@ const setIfAbsent = (args: Args): HeadOperation => ({
   show: (result, reply) => reply.integer(result.type === 'written' ? 1 : 0),
 })
 
-/** SETEX and PSETEX. */
+/** Makes SETEX and PSETEX. */
 const setWithTime = (name: string, unitMs: number): Command => ({
   ...WRITE,
   name,

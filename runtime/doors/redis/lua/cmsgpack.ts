@@ -138,7 +138,7 @@ function packedInteger(number: number): string {
   return number >= -(2 ** 31) ? integer(0xd2, 4, number) : integer(0xd3, 8, number)
 }
 
-/** @param limit - how many values to read, from this offset on. Both zero: all of them. */
+/** Reads up to `limit` values from an offset on. If both numbers are zero, it reads all values. */
 function unpack(lua: Machine, thread: number, limit: number, offset: number): number {
   const { api } = lua
   const start = lua.argument(thread, 1)

@@ -37,7 +37,7 @@ export class JsonReader {
   #string = ''
   #number = 0
 
-  /** @param allowsInvalid - reads numbers that JSON does not have, such as `0x1f` and `nan`. */
+  /** If `allowsInvalid`, it also reads numbers that JSON does not have, such as `0x1f` and `nan`. */
   constructor(lua: Machine, thread: number, text: string, depthMax: number, allowsInvalid: boolean) {
     this.#lua = lua
     this.#thread = thread

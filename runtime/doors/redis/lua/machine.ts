@@ -170,7 +170,7 @@ export class Machine {
     return this.#instance.table.get(this.api.lua_tocfunction(thread, index))
   }
 
-  /** Returns the address of a text that ends in a zero byte and stays there. Meant for names in the code. */
+  /** Returns the address of a text that ends in a zero byte and stays there. Use it for constants only. */
   name(text: string): number {
     let at = this.#names.get(text)
     if (at === undefined) {
@@ -234,7 +234,7 @@ export class Machine {
     return this.api.lua_tolstring(thread, index, this.#lengthAt)
   }
 
-  /** Like `string`, but an argument that is no string is an error of the script. */
+  /** Finds an argument that is a string, and returns its address. Any other is an error of the script. */
   argument(thread: number, index: number): number {
     return this.api.luaL_checklstring(thread, index, this.#lengthAt)
   }

@@ -178,7 +178,7 @@ export class Matcher {
     }
   }
 
-  /** `%bxy`: from an x to the y that belongs to it. */
+  /** Matches `%bxy`: the text from an x to the y that belongs to it. */
   #balanced(from: number, p: number): number {
     const [begin, end] = [this.#bytes[p] as number, this.#bytes[p + 1] as number]
     if (begin === 0 || end === 0) this.#fail('unbalanced pattern')
@@ -198,7 +198,7 @@ export class Matcher {
     return -1
   }
 
-  /** `%1`: the text of an earlier capture. */
+  /** Matches `%1`: the text of an earlier capture. */
   #repeated(at: number, digit: number): number {
     const index = digit - ZERO - 1
     if (index < 0 || index >= this.#captures || this.#lengths[index] === UNFINISHED)
@@ -216,7 +216,7 @@ export class Matcher {
     return p
   }
 
-  /** `%f[set]`: the byte before is not in the set, and the next one is. The ends count as zero bytes. */
+  /** Tests `%f[set]`: the byte before is not in the set, and the next one is. The ends count as zeros. */
   #isFrontier(at: number, p: number, end: number): boolean {
     const before = at === this.#start ? 0 : (this.#bytes[at - 1] as number)
     return !this.#isInSet(before, p, end - 1) && this.#isInSet(this.#bytes[at] as number, p, end - 1)
@@ -249,7 +249,7 @@ export class Matcher {
     return first === SET ? this.#isInSet(byte, p, end - 1) : first === byte
   }
 
-  /** @param last - address of the `]`. */
+  /** Tests a byte against a set such as `[a-z]`. `last` is the address of the `]`. */
   #isInSet(byte: number, start: number, last: number): boolean {
     const bytes = this.#bytes
     const isNegated = bytes[start + 1] === NOT

@@ -113,7 +113,7 @@ export class RedisLibrary {
     return 1
   }
 
-  /** @param raises - an error ends the script, unless `pcall` catches it; otherwise it is the result. */
+  /** Carries out a command. If `raises`, its error is an error of Lua; otherwise it is the result. */
   #command(thread: number, raises: boolean): number {
     const lua = this.#lua
     lua.charge(STEPS_PER_CALL)

@@ -38,7 +38,7 @@ class Format {
     this.#text = lua.argumentText(thread, 1).split('\0')[0] ?? ''
   }
 
-  /** @param position - number of bytes so far. @returns null at the end. */
+  /** Reads the item that follows `position` bytes. @returns null at the end. */
   next(position: number): Item | null {
     while (this.#at < this.#text.length) {
       this.#lua.charge(STEPS_PER_ITEM)
@@ -182,7 +182,7 @@ function unpack(lua: Machine, thread: number): number {
   return results + 1
 }
 
-/** @param bytes - the lowest byte first. */
+/** Reads a number whose lowest byte comes first. */
 function numberOf(bytes: Buffer, letter: string): number {
   if (letter === 'f') return bytes.readFloatLE()
   if (letter === 'd') return bytes.readDoubleLE()

@@ -42,7 +42,7 @@ export class RdbReader {
   readonly #source: ByteSource
   #unpackedBytesLeft: number
 
-  /** @param unpackedBytesMax - bytes that all compressed strings together may become. */
+  /** All compressed strings together may unpack to at most `unpackedBytesMax` bytes. */
   constructor(source: ByteSource, unpackedBytesMax: number) {
     this.#source = source
     this.#unpackedBytesLeft = unpackedBytesMax

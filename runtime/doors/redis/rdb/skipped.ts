@@ -14,7 +14,7 @@ function lengths(reader: RdbReader, count: number): void {
 /** An id of an entry, and when something happened to it. */
 const [ID_BYTES, TIME_BYTES] = [16, 8]
 
-/** @param version - the form of the stream: Redis 5, 7 and 7.2 have added fields. */
+/** Passes over a stream. Its three versions are those of Redis 5, 7 and 7.2, which have added fields. */
 export function skipStream(reader: RdbReader, version: 1 | 2 | 3): void {
   each(reader, () => {
     reader.string()
