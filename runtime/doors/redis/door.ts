@@ -272,11 +272,7 @@ export class Door implements Host {
    *
    * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
    */
-  routeFor(
-    client: { readonly readOnly: boolean },
-    command: Pick<Command, 'flags'>,
-    keys: readonly Key[],
-  ): Route {
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isHead || this.proxies) return route

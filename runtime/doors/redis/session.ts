@@ -83,11 +83,7 @@ export interface DoorServices {
   /** Runs what writes one reply. If it throws a `ReplyError`, that is the whole reply. */
   answer(reply: ReplyWriter, write: () => void): void
   /** Finds the chain of these keys. @throws {ReplyError} another server has it, or none. */
-  routeFor(
-    client: { readonly readOnly: boolean },
-    command: Pick<Command, 'flags'>,
-    keys: readonly Key[],
-  ): Route
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
   /** Reads from a chain. @throws {ReplyError} the store has failed. */
   read(chain: ChainId, command: ReadCommand): Promise<ReadResult>
   /** Writes to a chain. @throws {ReplyError} the store has failed. */
