@@ -227,16 +227,8 @@ function readChainMessage(reader: FieldReader): ChainMessage {
     case KIND['link-accept']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
       const [transfer, last, serving] = [reader.integer(), readSeq(reader), reader.flag()]
-      return {
-        type: 'link-accept',
-        epoch,
-        incarnation,
-        attempt,
-        from: readPosition(reader),
-        transfer,
-        last,
-        serving,
-      }
+      const from = readPosition(reader)
+      return { type: 'link-accept', epoch, incarnation, attempt, from, transfer, last, serving }
     }
     case KIND['snapshot-page']:
       return readSnapshotPage(reader, epoch)

@@ -10,7 +10,7 @@ export interface MoveScope {
   readonly moves: number
   /** Increments of either key, one after the other. */
   readonly writes: number
-  /** Strong reads that ask the tail, or the other chain. Those that are answered at once are always checked. */
+  /** Strong reads that ask another server. Those that are answered at once are always checked. */
   readonly reads: number
   /** Number of times that a client tries again although its server lives. The old try may still arrive. */
   readonly retries: number
