@@ -69,8 +69,8 @@ export interface LmdbStoreOptions {
   /**
    * A batch is cut when it is this large, has this many keys, or is this old. Batches are rare, so that a key
    * that changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
-   * rewrites a page for nearly every key. The bound on keys limits the pause of this thread, some 1.5 µs a
-   * key. Defaults: 32 MiB, 16,384, 5 s.
+   * rewrites a page for nearly every key. The bound on keys limits the pause of this thread.
+   * Defaults: 32 MiB, 16,384, 5 s.
    */
   readonly batchBytes?: number
   readonly batchKeys?: number
@@ -430,7 +430,8 @@ export class LmdbStore implements DurableStore {
 
   async #writeBatch(oldest: SealedOverlay): Promise<void> {
     const batch = this.#writtenCount + 1
-    const committed = this.#file.write(oldest)
+    const writes = await this.#file.prepare(oldest, () => this.#sealed.length > 1)
+    const committed = this.#file.write(oldest, writes)
     this.#lastFlush = committed
       .then(() => committed.flushed)
       .then(

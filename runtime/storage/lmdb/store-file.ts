@@ -1,20 +1,16 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { open, type RootDatabase } from 'lmdb'
 import type { SessionRecord } from '../../../chain/clean-store.ts'
-import { asMillis } from '../../../protocol/ids.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { checkRoom } from '../disk-space.ts'
 import { FormatError } from '../format-error.ts'
-import type { OverlayMeta, SealedOverlay } from './overlay.ts'
+import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { type BinaryDatabase, PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
-import {
-  type BinaryDatabase,
-  openBinary,
-  StoredExpiries,
-  StoredItems,
-  type Transaction,
-} from './stored-items.ts'
+import { openBinary, StoredExpiries, StoredItems, type Transaction } from './stored-items.ts'
 
 const FORMAT = 2
 const PAGE_BYTES = 4096
@@ -23,6 +19,8 @@ const PAGE_BYTES = 4096
  * the file would leave the old map in place, and the resident size would count the same pages again.
  */
 const MAP_BYTES = 64 * 1024 ** 3
+/** So many keys are encoded in one turn, which takes about a millisecond. */
+const KEYS_PER_TURN = 1024
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
 /** The names are LMDB's own. */
@@ -84,41 +82,56 @@ export class StoreFile {
   }
 
   /**
-   * Writes a batch in one transaction. It settles when the transaction has committed, and `flushed` when it
-   * would survive a power cut.
+   * Encodes a batch, some keys in each turn, so that requests are answered meanwhile.
+   *
+   * @param isUrgent - whether the rest has to be done at once, because further batches wait.
    */
-  write(batch: SealedOverlay): Promise<unknown> & { flushed?: Promise<unknown> } {
-    return this.#root.batch(() => this.#queue(batch))
+  async prepare(
+    { overlay, meta, sessions }: SealedOverlay,
+    isUrgent: () => boolean,
+  ): Promise<PreparedWrites> {
+    const writes = new PreparedWrites()
+    let count = 0
+    for (const [key, item] of overlay.items) {
+      this.#prepareItem(key, item, writes)
+      if (++count % KEYS_PER_TURN === 0 && !isUrgent()) await nextTurn()
+    }
+    for (const [session, record] of sessions)
+      writes.add(this.#sessions, orderedNumber(session), record === null ? null : encodeSession(record))
+    writes.add(this.#state, META_KEY, Buffer.from(JSON.stringify({ format: FORMAT, ...meta })))
+    return writes
+  }
+
+  #prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {
+    const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
+    const at = value === null ? NEVER : expiresAtWallMs
+    if (value === null) this.items.remove(key, writes)
+    else this.items.put(key, { value, version, expiresAtWallMs }, writes)
+    if (beneath !== NEVER && beneath !== at) this.expiries.remove(key, beneath, writes)
+    if (at !== NEVER && at !== beneath) this.expiries.put(key, at, writes)
+  }
+
+  /**
+   * Writes a prepared batch in one transaction. It settles when the transaction has committed, and `flushed`
+   * when it would survive a power cut.
+   */
+  write(
+    { overlay }: SealedOverlay,
+    writes: PreparedWrites,
+  ): Promise<unknown> & { flushed?: Promise<unknown> } {
+    return this.#root.batch(() => {
+      if (overlay.cleared) {
+        this.items.clear()
+        this.expiries.clear()
+        void this.#sessions.clearAsync()
+      }
+      writes.queue()
+    })
   }
 
   /** Must follow a commit: otherwise a read could still see the state before it. */
   seeCommitted(): void {
     this.#root.resetReadTxn()
-  }
-
-  /**
-   * Hands a whole overlay to LMDB's writing thread. Everything that is queued inside one `batch` is one
-   * transaction.
-   */
-  #queue({ overlay, meta, sessions }: SealedOverlay): void {
-    const { items, expiries } = this
-    if (overlay.cleared) {
-      items.clear()
-      expiries.clear()
-      void this.#sessions.clearAsync()
-    }
-    for (const [key, { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath }] of overlay.items) {
-      const at = value === null ? NEVER : expiresAtWallMs
-      if (value === null) items.remove(key)
-      else items.put(key, { value, version, expiresAtWallMs })
-      if (beneath !== NEVER && beneath !== at) expiries.remove(key, beneath)
-      if (at !== NEVER && at !== beneath) expiries.put(key, at)
-    }
-    for (const [session, record] of sessions) {
-      if (record === null) void this.#sessions.remove(orderedNumber(session))
-      else void this.#sessions.put(orderedNumber(session), encodeSession(record))
-    }
-    void this.#state.put(META_KEY, Buffer.from(JSON.stringify({ format: FORMAT, ...meta })))
   }
 
   close(): Promise<void> {

@@ -1,4 +1,4 @@
-import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
+import type { RootDatabase, RootDatabaseOptions } from 'lmdb'
 import type { StoredItem } from '../../../chain/clean-store.ts'
 import type { Due } from '../../../chain/memory-store.ts'
 import type { Versioned } from '../../../protocol/commands.ts'
@@ -14,6 +14,7 @@ import {
   physicalKey,
   readOrderedNumber,
 } from './physical-keys.ts'
+import type { BinaryDatabase, PreparedWrites } from './prepared-writes.ts'
 
 /**
  * Version and expiry stand before the value. A long key, with its length, stands between them and the value.
@@ -23,9 +24,6 @@ const EMPTY = Buffer.alloc(0)
 
 /** The library does not export this type by name. */
 export type Transaction = ReturnType<RootDatabase['useReadTransaction']>
-
-/** A sub-database of byte strings. */
-export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
 
 export function openBinary(root: RootDatabase, name: string): BinaryDatabase {
   // The library's type of these options lacks `keyEncoder`, which it documents for every database.
@@ -39,7 +37,7 @@ export function openBinary(root: RootDatabase, name: string): BinaryDatabase {
 
 /**
  * The clean versions that have reached LMDB. Reads are synchronous, and copy, because the next read reuses
- * LMDB's own memory. Writes must be made in a `batch` of the root database, and settle with it.
+ * LMDB's own memory. Writes take effect with the transaction that they are prepared for.
  */
 export class StoredItems {
   readonly #db: BinaryDatabase
@@ -83,7 +81,7 @@ export class StoredItems {
     yield* inOrder(group, start)
   }
 
-  put(key: Key, item: Versioned): void {
+  put(key: Key, item: Versioned, writes: PreparedWrites): void {
     const keyBytes = isLong(key) ? 2 + key.length : 0
     const bytes = Buffer.allocUnsafe(STAMP_BYTES + keyBytes + item.value.length)
     bytes.writeDoubleLE(item.version, 0)
@@ -93,11 +91,11 @@ export class StoredItems {
       bytes.write(key, STAMP_BYTES + 2, 'latin1')
     }
     bytes.set(item.value, STAMP_BYTES + keyBytes)
-    void this.#db.put(physicalKey(key), bytes)
+    writes.add(this.#db, physicalKey(key), bytes)
   }
 
-  remove(key: Key): void {
-    void this.#db.remove(physicalKey(key))
+  remove(key: Key, writes: PreparedWrites): void {
+    writes.add(this.#db, physicalKey(key), null)
   }
 
   clear(): void {
@@ -113,13 +111,13 @@ export class StoredExpiries {
     this.#db = openBinary(root, 'expiries')
   }
 
-  put(key: Key, at: Millis): void {
+  put(key: Key, at: Millis, writes: PreparedWrites): void {
     const long = isLong(key) ? Buffer.from(key, 'latin1') : EMPTY
-    void this.#db.put(orderedNumber(at) + physicalKey(key), long)
+    writes.add(this.#db, orderedNumber(at) + physicalKey(key), long)
   }
 
-  remove(key: Key, at: Millis): void {
-    void this.#db.remove(orderedNumber(at) + physicalKey(key))
+  remove(key: Key, at: Millis, writes: PreparedWrites): void {
+    writes.add(this.#db, orderedNumber(at) + physicalKey(key), null)
   }
 
   /** Yields the keys that are due at `wallMs`, soonest first. */
