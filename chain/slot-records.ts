@@ -60,11 +60,17 @@ const NO_STATE: SlotState = { swept: 0, shift: 0, copy: null }
 export const recordToBytes = (record: GivenUp | SlotState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
+/** During a move, every request and every turn looks at a record. The bytes of a value never change. */
+const decoded = new WeakMap<Uint8Array, GivenUp | SlotState>()
+
 /** Only the chain itself writes these records, so their content is known to be right. */
 export function recordOf<Content extends GivenUp | SlotState>(value: Uint8Array): Content {
-  let text = ''
-  for (const byte of value) text += String.fromCharCode(byte)
-  return JSON.parse(text) as Content
+  if (!decoded.has(value)) {
+    let text = ''
+    for (const byte of value) text += String.fromCharCode(byte)
+    decoded.set(value, JSON.parse(text))
+  }
+  return decoded.get(value) as Content
 }
 
 /** Reads what is stored under `STATE_KEY`. */
