@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { MUTANTS } from '../../sim/broken/rules.ts'
+import { MUTANTS } from '../mutants/mutants.ts'
 import { edited } from '../mutants/mutate.ts'
 
 const project = fileURLToPath(new URL('../..', import.meta.url))

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import type { Mutant } from '../../sim/broken/rules.ts'
+import type { Mutant } from './mutants.ts'
 
 /** How a mutant was noticed. */
 export interface Kill {

@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
-import { MUTANTS } from '../../sim/broken/rules.ts'
 import { hunt } from './hunt.ts'
+import { MUTANTS } from './mutants.ts'
 import { Workshop } from './mutate.ts'
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..')

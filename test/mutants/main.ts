@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import Table from 'cli-table3'
-import { MUTANTS, type Mutant } from '../../sim/broken/rules.ts'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import { hunt, type Kill } from './hunt.ts'
+import { MUTANTS, type Mutant } from './mutants.ts'
 import { Workshop } from './mutate.ts'
 
 const names = (key: 'by' | 'exploring') =>

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Mutant } from '../../sim/broken/rules.ts'
+import type { Mutant } from './mutants.ts'
 
 const SOURCES = [
   ...['protocol', 'chain', 'coordinator', 'transport', 'client', 'runtime'],
