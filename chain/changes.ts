@@ -118,7 +118,7 @@ const isOfOtherLog = (replica: Replica, after: Position): boolean => {
 const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
   const why =
     seq < log.base.seq
-      ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and not from ${seq + 1} on any more`
+      ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
       : `the log of ${chain} was set back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
   return failure(
     'POSITION_LOST',

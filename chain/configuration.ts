@@ -36,13 +36,13 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   if (!isDamaged(replica)) replica.unread = null // other neighbours may bring a readable copy
   const member = selfMember(replica)
   if (member === null) {
-    leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no member of the chain any more', out)
+    leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
   } else if (!member.serving && replica.serving) {
     awaitMark(replica, before, out)
   }
-  if (wasHead && !isHead(replica)) abandonWrites(replica, 'is not the head any more', out)
+  if (wasHead && !isHead(replica)) abandonWrites(replica, 'is no longer the head', out)
   forgetQuestion(replica)
   replica.slots.question = null
   const early = takeEarly(replica)

@@ -88,7 +88,7 @@ export type ReplicaEvent =
    * unreadable entry.
    */
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly unread?: Unread }
-  /** The disk has failed or is full, so nothing may be acknowledged any more. */
+  /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The turn ends: what the batch has caused is sent in one piece. */
   | { readonly type: 'flush' }
@@ -134,7 +134,7 @@ export interface Outbox {
    * link. After a no, a `flush` follows as soon as it may. Absent: it always may.
    */
   maySend?(to: ServerId): boolean
-  /** Answers a client: exactly once per request, unless nobody waits for it any more. */
+  /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /** Asks a client to return a delegation. Absent: nobody gets any. */
   recall?(holder: Holder, key: Key): void

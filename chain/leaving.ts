@@ -10,7 +10,7 @@ export const endsItsWork = ({ leavingSince, nowMs, limits }: Replica): boolean =
   leavingSince !== null && nowMs - leavingSince < limits.retryMs * 4
 
 /**
- * Reports that this replica answers no reads any more, if it is leaving. Clients that answer some by
+ * Reports that this replica no longer answers reads, if it is leaving. Clients that answer some by
  * themselves do so on its behalf, and must stop before.
  */
 export function reportLeft(replica: Replica): void {

@@ -42,7 +42,7 @@ export interface ChainLimits {
   /** Bytes of entries that may be on the way to a joiner unconfirmed: few, so that others need not wait. */
   readonly joinerBytesMax: number
   /**
-   * The same bound for all chains that two servers share. The chains take turns. With the largest entry on
+   * Unconfirmed bytes of all chains that two servers share. The chains take turns. With the largest entry on
    * top, it must stay far below what the transport queues for a peer; otherwise the link breaks whenever so
    * much is sent.
    */

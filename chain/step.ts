@@ -91,7 +91,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
 }
 
 function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: Outbox): void {
-  if (message.type === 'other') return // not of this protocol
+  if (message.type === 'other') return // it belongs to another protocol
   if (message.type === 'config') return onConfig(replica, message.config, out)
   // These come from another chain, whose epochs say nothing here. They name the move.
   if (message.type === 'slots-request') return onSlotsRequest(replica, from, message, out)

@@ -116,7 +116,7 @@ async function atMost<Result>(ms: number, work: Promise<Result>, otherwise: () =
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(otherwise())), ms)
   })
-  work.catch(() => {}) // it may still fail when nobody waits for it any more
+  work.catch(() => {}) // it may still fail when we no longer wait for it
   try {
     return await Promise.race([work, late])
   } finally {

@@ -88,7 +88,7 @@ export class Calls {
             if (--missing === 0) resolve(values)
           }
           const failed = (error: Error) => {
-            // Slots have moved meanwhile, and these keys do not share a chain any more.
+            // Slots have moved meanwhile, and these keys no longer share a chain.
             if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
             missing--
             read(group)

@@ -118,7 +118,7 @@ interface WatchPorts {
   hasShown(chain: ChainId, upTo: number): boolean
   /** The client's present map of the chains. */
   readonly map: ScanMap
-  /** After a chain could not be asked: before it is asked again. */
+  /** Waits before a chain that could not be asked is asked again. */
   pause(): Promise<void>
 }
 

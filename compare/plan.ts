@@ -48,7 +48,7 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
   const rounds = Math.max(0, ...pairs)
   const visits: Visit[] = []
   for (let round = 1; round <= rounds; round++)
-    // Not always the same one first: what a round leaves behind (caches, dirty pages) must not meet the same
+    // The order rotates, because what a round leaves behind (caches, dirty pages) must not meet the same
     // system every time.
     for (const system of rotated(chosen, round - 1)) {
       const now = new Set([...wanted].filter((experiment) => round <= roundsOf(system, experiment)))

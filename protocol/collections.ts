@@ -7,7 +7,7 @@
  * replica that has a dirty part also has a dirty root.
  *
  * The parts name their collection by its key and by the seq that created it. Whoever deletes or replaces the
- * root thereby deletes the collection at once. Its parts, which nobody can reach any more, are left to a
+ * root thereby deletes the collection at once. Its parts, which can no longer be reached, are left to a
  * *grave*, by which the head finds and deletes them later.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'

@@ -160,7 +160,7 @@ export interface ChangesCommand {
    * chain or have come to it.
    */
   readonly heedsMoves?: boolean
-  /** The same as for a scan. It only counts where `after` is null. */
+  /** The number of the chain's last move that the asker knows. It only counts if `after` is null. */
   readonly lastMove?: number
 }
 

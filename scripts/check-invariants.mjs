@@ -29,7 +29,7 @@ function readTable() {
   let literal
   visit({
     VariableDeclarator({ id, init }) {
-      if (id.name === 'INVARIANTS') literal = init?.expression ?? init // without its `as const`
+      if (id.name === 'INVARIANTS') literal = init?.expression ?? init // this drops its `as const`
     },
   })
   if (literal?.type !== 'ObjectExpression') return missing(TABLE, 'found no `INVARIANTS = {`')

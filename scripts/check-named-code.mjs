@@ -29,7 +29,7 @@ function checkName(path, line, name, link) {
     offences.push({
       path,
       line,
-      what: `${file} does not define ${name} any more: name what has taken its place`,
+      what: `${file} no longer defines ${name}: name what has taken its place`,
     })
 }
 

@@ -30,7 +30,7 @@ const COORDINATOR_ERRORS = {
   NEW_CONFIG_NO_QUORUM: { zk: 'NewConfigNoQuorum', outcome: 'indefinite' },
   NOT_READ_ONLY: { zk: 'NotReadOnly', outcome: 'definite' },
   SESSION_MOVED: { zk: 'SessionMoved', outcome: 'definite' },
-  /** In a multi: another of its operations failed, so this one was not carried out. */
+  /** Another operation of its multi failed, so this one was not carried out. */
   RUNTIME_INCONSISTENCY: { zk: 'RuntimeInconsistency', outcome: 'definite' },
   /** The session is over and its ephemeral znodes are gone. */
   SESSION_EXPIRED: { zk: 'SessionExpired', outcome: 'definite' },
@@ -59,7 +59,7 @@ for (const code of codes) {
 export class CoordinatorError extends Error {
   readonly code: CoordinatorErrorCode
   readonly outcome: 'definite' | 'indefinite'
-  /** In a multi: the index of the operation that failed. */
+  /** The index of the operation that failed in a multi. */
   readonly index: number | null
 
   constructor(

@@ -33,7 +33,7 @@ type Next =
   /** Send it to another server at once if there is one to ask, else after a pause. */
   | 'retry'
   /**
-   * The same if a second try cannot do harm. Otherwise the request fails, and a write's outcome stays open.
+   * Retry if a second try cannot do harm. Otherwise the request fails, and a write's outcome stays open.
    */
   | 'retry-if-harmless'
 

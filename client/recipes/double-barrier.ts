@@ -82,7 +82,7 @@ async function look(
   return { ready: children.includes(READY), names: inOrder(children.filter((name) => name !== READY)) }
 }
 
-/** Registers for a round. Null: it does not take newcomers any more. */
+/** Registers for a round. Null: it no longer takes newcomers. */
 function registration(client: CoordinatorClient, path: string, round: number): Making<string | null> {
   const prefix = uniquePrefix(path, 'process')
   return {

@@ -1,7 +1,7 @@
 /**
  * A znode that a recipe creates, and that must not stay behind if the recipe fails or is cancelled.
  *
- * The reply to a `create` may be lost, or come when nobody waits for it any more. A client that tried again
+ * The reply to a `create` may be lost, or come when it is no longer awaited. A client that tried again
  * would stand in a line twice. One that gave up would keep others out until its session ends. So each such
  * znode has a unique id, in its name or in its data, by which its creator finds it. Apache Curator calls this
  * *protection*.

@@ -31,7 +31,7 @@ export async function loadRecords(
   }
 }
 
-/** The same with a target that is open. */
+/** Inserts the records of a workload into a target that is already open. */
 export function insertAll(target: Target, workload: WorkloadSpec, signal?: AbortSignal): Promise<void> {
   const stream = new OperationStream(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)

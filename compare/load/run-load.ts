@@ -56,7 +56,7 @@ class LoadRun {
     this.#broken = new Promise<never>((_, reject) => {
       this.#break = reject
     })
-    this.#broken.catch(() => {}) // it is raced for; where nobody races any more, it is over anyway
+    this.#broken.catch(() => {}) // this only matters to calls that still wait for it
   }
 
   async run(): Promise<LoadResult> {

@@ -86,10 +86,10 @@ export interface LoadResult {
 export interface OpenLoopSummary {
   /** Operations that were due in the measured span. */
   readonly due: number
-  /** Those among them that began late because `outstandingMax` were in flight already. */
+  /** Due operations that began late because `outstandingMax` were in flight already. */
   readonly overrun: number
   /**
-   * Those among them without an answer some time after the end of the span. The latencies count them with the
+   * Due operations that had no answer some time after the end of the span. The latencies count them with the
    * time that had passed by then.
    */
   readonly unanswered: number

@@ -136,7 +136,7 @@ class Writing {
     }
   }
 
-  /** No write begins any more. */
+  /** No further write begins. */
   end(): void {
     this.#isOver = true
   }

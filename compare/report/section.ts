@@ -7,7 +7,7 @@ import type { Size } from './svg.ts'
 export interface Section {
   readonly id: string
   readonly title: string
-  /** Under the heading: what this shows and how to read it. */
+  /** The text under the heading says what this shows and how to read it. */
   readonly lead: string | ((results: Results) => string)
   /** Nothing where the results hold nothing of it: the section is left out. */
   readonly body: (results: Results) => string

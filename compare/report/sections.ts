@@ -266,7 +266,7 @@ function costTable(results: Results): string {
 
 /** Systems down, workloads across, rates inside. */
 function matrix(results: Results, points: readonly Point[]): string {
-  // By the way to read everywhere: the writes beside such reads stand in their row.
+  // Each way to read has a row, which also shows the writes beside such reads.
   const { head, rows } = rateMatrix(results, points, 'always')
   const cells = rows.map(({ name, rates }) => [
     name,

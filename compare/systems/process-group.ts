@@ -40,7 +40,7 @@ export class PeerGroup {
     await process.ready(this.#readyMs)
   }
 
-  /** Never throws. */
+  /** Ends the processes, and never throws. */
   async end(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.end()))
     this.#quota?.close()

@@ -61,7 +61,7 @@ const redisSystem = ({ size, ...names }: Shape): System =>
         ],
       }
     },
-    // With replicas: reads are never behind the master, but may show what its replicas do not have, and a
+    // Reads are never behind the master. They may show a write that its replicas do not have, which a
     // failover then takes back.
     variants([endpoint = ''], options) {
       const wait = size(options) - 1
@@ -71,7 +71,7 @@ const redisSystem = ({ size, ...names }: Shape): System =>
   })
 
 /**
- * Not replicated at all: it is measured once, beside stores of three replicas, and has no place where the
+ * A single Redis is measured once, beside stores of three replicas, and has no place where the
  * number of replicas varies.
  */
 export const redis = redisSystem({

@@ -95,7 +95,7 @@ function dropGone(chain: ChainCase): Change | null {
 
 /**
  * Members that may have died together with those that are gone, although their sessions have not ended yet.
- * Whoever is dropped may not seed the chain any more, so nobody is dropped for the sake of the dead:
+ * A dropped member may no longer seed the chain, so nobody is dropped for the sake of the dead:
  *   1. n1, n2 and n3 are killed in one moment. The session of n1 ends first.
  *   2. Without n1, the chain would be n2 -> n3, and soon n3 alone: only n3 could bring it back.
  *   3. With all three in it, any one of them can, because nothing was acknowledged that it lacks.
@@ -163,7 +163,7 @@ function tendJoiner(chain: ChainCase): Change | null {
   if (said === 'failed') return cancel('failed to catch up')
   if (isDraining(view, joining.server)) return cancel('is being drained')
   if (stayingMembers(chain).length >= wantedOf(chain) && !takesPlace(chain, joining))
-    return cancel('is not needed any more')
+    return cancel('is no longer needed')
   if (said !== 'synced') return null
   return {
     step: 'append',

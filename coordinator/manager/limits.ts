@@ -14,7 +14,7 @@ export interface PlannerLimits {
   readonly quietMs: number
   /** A suspicion must last this long before anybody is demoted for it. */
   readonly suspicionMs: number
-  /** At most one demotion a chain in this time (trap 16). */
+  /** A chain has at most one demotion in this time (trap 16). */
   readonly demotionEveryMs: number
   /** A server that failed to join a chain is not tried again there before this has passed. */
   readonly rejoinBackoffMs: number

@@ -26,7 +26,7 @@ import {
 interface SlotPlan {
   readonly proposal: Proposal | null
   readonly waiting: ChainNote | null
-  /** Orders that have been carried out, or name a chain that takes no slots any more. */
+  /** Orders that have been carried out, or name a chain that no longer takes slots. */
   readonly done: readonly SlotOrder[]
 }
 

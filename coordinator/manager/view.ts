@@ -116,7 +116,7 @@ export interface ChainNote {
 }
 
 export interface Plan {
-  /** At most one for each chain. */
+  /** Each chain has at most one proposal. */
   readonly proposals: readonly Proposal[]
   /** Chains that need something which the planner cannot give them. */
   readonly waiting: readonly ChainNote[]

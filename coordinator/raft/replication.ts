@@ -101,7 +101,7 @@ function sendAppend(
   const prevTerm = raft.log.termAt(prevIndex) ?? NO_TERM
   const { term, commit } = raft
   progress.sentCommit = commit
-  // At once: our term became durable before we were elected, and our own entries we count only when durable.
+  // Send at once. Our term was durable before we were elected, and our own entries only count when durable.
   out.send(
     to,
     { type: 'append-entries', term, round: leader.round, prevIndex, prevTerm, commit, entries },
@@ -135,7 +135,7 @@ export function onAppendReply(
   out: RaftOutbox,
 ): void {
   const progress = leader.progress.get(from)
-  if (progress === undefined) return // no member of ours any more
+  if (progress === undefined) return // it is no longer a member
   const { outcome } = reply
   // This is the first answer to a newer round, so it is not an old one that came late. Yet the follower's log
   // is shorter than what it once held durably: its disk was replaced, and it begins anew. What it helped to

@@ -4,7 +4,7 @@
  */
 
 export interface EnsembleRow {
-  /** From 1 to 127. */
+  /** The member's number is between 1 and 127. */
   readonly number: number
   readonly host: string
   readonly peerPort: number

@@ -78,7 +78,7 @@ export function serveLocally(
     case 'whoAmI':
       return { ...whoAmI(identities), thenClose: false }
     case 'sasl':
-      return failure(ZK_ERRORS.AuthFailed) // not offered; given an empty token, clients would ask for ever
+      return failure(ZK_ERRORS.AuthFailed) // we lack it; an empty token makes clients ask for ever
     case 'auth':
       return failure(ZK_ERRORS.AuthFailed, true) // the door's affair: none comes here
     default:

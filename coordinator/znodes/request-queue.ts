@@ -315,7 +315,7 @@ export class RequestQueue {
     const { op } = command
     if (op.type === 'create-session' || op.type === 'resume-session') {
       if (connection.opening !== null) this.#onOpened(connection, op.timeoutMs, result)
-      return // else forwarded twice: a session too many expires by itself
+      return // if it was forwarded twice, the extra session expires by itself
     }
     if (result.status === 'ignored-duplicate') return
     if (result.status === 'ignored-gap') {

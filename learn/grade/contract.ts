@@ -55,10 +55,10 @@ export interface AppendEntries {
 
 export interface AppendReply {
   readonly success: boolean
-  /** After a success: the last index up to which the follower is known to agree. */
+  /** A success names the last index up to which the follower is known to agree. */
   readonly match?: number
   /**
-   * After a refusal: the term of the follower's entry at `prevIndex` (null where it has none), the index
+   * A refusal names the term of the follower's entry at `prevIndex` (null where it has none), the index
    * where that term begins, and the length of its log.
    */
   readonly conflict?: { readonly xTerm: number | null; readonly xIndex: number; readonly xLen: number }

@@ -26,10 +26,10 @@ export interface PrimaryBackup {
   readonly replica: Replica
   /** The configuration as the manager wrote it. */
   config: ChainConfig | null
-  /** At the primary: its replica as each link sees it, for backups and the joiner. Empty elsewhere. */
+  /** The primary's replica as each link sees it, for backups and the joiner. It is empty at a backup. */
   readonly links: Map<ServerId, Replica>
   /**
-   * At the primary: the last entry that its predecessor may have committed and shown. It answers no read
+   * The last entry that the former primary may have committed and shown. A primary answers no read
    * before it has committed that entry.
    */
   readableFrom: Seq

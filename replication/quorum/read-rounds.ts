@@ -62,7 +62,7 @@ export class ReadRounds {
     return wanted.filter(isLate)
   }
 
-  /** Takes all reads, because nothing can be answered any more. */
+  /** Takes all reads, because they can no longer be answered. */
   takeAll(): WaitingRead[] {
     const all = [...this.#gathered, ...this.#refused, ...[...this.#asked.values()].flat()]
     this.#gathered = []

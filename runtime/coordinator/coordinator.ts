@@ -215,7 +215,7 @@ class MemberHost implements Coordinator {
     flush: (): readonly MemberId[] => this.#links?.flush() ?? [],
   }
 
-  /** The process stays up to tell why; it cannot be reached any more. */
+  /** The process stays up to tell why; it can no longer be reached. */
   #onFailure(error: Error): void {
     this.#failed = true
     void this.#transport?.close()

@@ -84,6 +84,6 @@ function namesIn(directory: string): readonly string[] {
   try {
     return fs.readdirSync(directory)
   } catch {
-    return [] // not made yet
+    return [] // the directory does not exist yet
   }
 }

@@ -467,11 +467,11 @@ export class Member {
 
   // The end.
 
-  /** Nobody can rely on this member any more, so it says nothing more. The process stays up to tell why. */
+  /** This member is no longer reliable, so it says nothing more. The process stays up to tell why. */
   fail(error: Error): void {
     if (this.#failure !== null || this.#stopped) return
     this.#failure = error
-    this.#ports.logger.error({ err: error }, 'this member takes no part any more')
+    this.#ports.logger.error({ err: error }, 'this member no longer takes part')
     this.#end()
     this.#ports.onFailure(error)
   }

@@ -31,7 +31,7 @@ export interface StoppedTree {
 
 interface NewEnsemble {
   readonly member: MemberRow
-  /** The other members of the old ensemble. They are not heard any more. */
+  /** The other members of the old ensemble. They are no longer heard. */
   readonly left: readonly string[]
   readonly znodes: number
 }

@@ -58,7 +58,7 @@ export interface RaftUser {
   roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
   /** The host has work for the end of the turn. */
   touched(): void
-  /** The disk cannot be trusted. The host does nothing any more. */
+  /** The disk cannot be trusted. The host does nothing more. */
   failed(error: Error): void
 }
 

@@ -27,7 +27,7 @@ const STAGED = 'incoming.tmp'
 export class SnapshotCorruptError extends Error {
   constructor(file: string, what: string) {
     super(
-      `snapshot ${file} ${what}. What it stood for is not in the log any more, so this member refuses to go on with it. Repair: ` +
+      `snapshot ${file} ${what}. What it stood for is no longer in the log, so this member refuses to go on with it. Repair: ` +
         'check the disk; while a majority of the other members is up and has a leader, move the whole data directory away ' +
         'and start this member with an empty one.',
     )

@@ -40,7 +40,7 @@ export interface CoordinatorStatus {
   readonly latency: Readonly<Record<string, OperationLatency>>
   /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
   readonly peers: readonly { readonly member: string; readonly match: number; readonly lag: number }[]
-  /** Why this member takes no part any more; `null` while it does. */
+  /** Why this member no longer takes part; `null` while it does. */
   readonly failure: string | null
 }
 

@@ -59,7 +59,7 @@ export class HttpConnections {
   asked(socket: Socket): { readonly waiting: number; readonly answered: () => void } {
     const remote = remoteText(socket)
     const connection = this.#open.get(remote)
-    if (connection === undefined) return { waiting: 1, answered: () => {} } // on its way out
+    if (connection === undefined) return { waiting: 1, answered: () => {} } // the connection is being closed
     connection.asks += 1
     connection.hasAsked = true
     this.#open.delete(remote)

@@ -24,7 +24,7 @@ export interface Question {
   readonly tls: TlsOptions | null
 }
 
-/** Never fails and never hangs: whatever goes wrong is the answer's `error`. */
+/** Asks an http door. It never fails and never hangs: whatever goes wrong is the answer's `error`. */
 export function ask({ address, path, timeoutMs, authorization, tls }: Question): Promise<Answer> {
   return new Promise((resolve) => {
     let text = ''

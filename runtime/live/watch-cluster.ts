@@ -33,7 +33,7 @@ export interface WatchOptions {
   readonly authorization?: string | null
   /** How all of them are spoken to. Default: null, in plain. */
   readonly tls?: TlsOptions | null
-  /** The same for data servers' own ports. */
+  /** The credentials for the native ports of data servers. */
   readonly credentials?: Pick<ConnectOptions, 'user' | 'password'>
 }
 

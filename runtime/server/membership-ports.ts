@@ -14,7 +14,7 @@ export interface MembershipServer {
   readonly holds: ServerRegistration['holds']
   /** Newest known epoch of each chain. Absent: it has heard of no configuration. */
   readonly seen?: ServerRegistration['seen']
-  /** Set when its disk has failed and it serves nothing any more. */
+  /** Set when its disk has failed and it no longer serves. */
   readonly storageError: Error | null
   /** Whether its disk has no room for another chain. Absent: it has room. */
   readonly isFull?: boolean

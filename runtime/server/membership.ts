@@ -339,7 +339,7 @@ export class Membership {
     const owner = options?.clusterId ?? null
     if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
     if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
-    this.#onExpired(life, 'the coordinators do not serve this cluster any more')
+    this.#onExpired(life, 'the coordinators no longer serve this cluster')
     this.#inBackground(this.#delegationsEnd().then(() => life.client.close()))
   }
 

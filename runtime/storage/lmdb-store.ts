@@ -64,7 +64,7 @@ export interface LmdbStoreOptions {
    * longer needed.
    */
   readonly onFlushed?: (applied: Position, memberEpoch: Epoch) => void
-  /** Hears once that a batch could not be written. Reads go on, but nothing reaches the disk any more. */
+  /** Hears once that a batch could not be written. Reads go on, but nothing more reaches the disk. */
   readonly onFailure?: (error: Error) => void
   /**
    * A batch is cut when it is this large, has this many keys, or is this old. Batches are rare, so that a key

@@ -3,7 +3,7 @@ import type { BrokenRule } from './rule.ts'
 
 export const DELEGATION_RULES = {
   'write-does-not-wait': {
-    rule: 'a write commits only when no client answers reads of its key by itself any more',
+    rule: 'a write commits only when clients no longer answer reads of its key by themselves',
     source: {
       file: 'chain/delegation-table.ts',
       find: 'if (this.#awaited.size > 0) for',

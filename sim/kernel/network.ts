@@ -124,7 +124,7 @@ export class Network {
     return this.#cuts.size > 0 && this.#cuts.has(`${a}>${b}`)
   }
 
-  // For connections.
+  // Connections use the following methods.
 
   latencyUs(a: string, b: string): number {
     const [from, to] = this.model.latencyUs

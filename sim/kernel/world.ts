@@ -60,7 +60,7 @@ export class World {
 
   // Links.
 
-  /** Nothing passes between these two processes any more, in either direction. */
+  /** Cuts the link between these two processes in both directions. */
   cut(a: string, b: string): void {
     this.network.cut(a, b)
     this.network.cut(b, a)

@@ -59,7 +59,7 @@ export class ChainObserver {
 
   /**
    * OneOwner: a chain that is given slots has committed exactly what the old owner has committed in them. The
-   * old owner has given them up, so this cannot change any more.
+   * old owner has given them up, so this can no longer change.
    */
   #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
     const gained = before === null ? [] : rangesWithout(slots, before.slots)
@@ -293,7 +293,7 @@ export class ChainObserver {
     this.#checkServing(chain, newest, self)
   }
 
-  /** Whether a member of this epoch would keep the entry in a power cut, or need not keep it any more. */
+  /** Whether a member of this epoch would keep the entry in a power cut, or no longer needs to keep it. */
   #survivesAt(chain: Chain, member: Member, entry: Entry, epoch: number): boolean {
     const { server, incarnation } = member
     const replica = chain.seen.get(server)?.replica

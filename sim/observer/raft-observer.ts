@@ -142,7 +142,7 @@ export class RaftObserver {
         log.last >= lastIndex && kept,
         name,
         () =>
-          `led term ${term} with ${lastIndex} entries, of which the last is not in its log any more (${log.last})`,
+          `led term ${term} with ${lastIndex} entries, of which the last is no longer in its log (${log.last})`,
       )
     }
     seen.led = { term, last: log.slice(log.last, log.last)[0] ?? null, lastIndex: log.last }
@@ -208,7 +208,7 @@ export class RaftObserver {
       if (leader?.role.type === 'leader')
         checkComplete(other, leader.term, [committed], () => holds(leader, entry))
     this.#committed.push(committed)
-    // Nothing else can be appended at this index any more, though a lagging log may still hold an entry of
+    // No other entry can be appended at this index now, though a lagging log may still hold an entry of
     // another term there.
     this.#onCommitted(entry, name)
   }

@@ -239,7 +239,7 @@ export class ReplicaObserver {
   fence(replica: Replica, message: ChainMessage): (() => void) | null {
     const { config } = replica
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
-    if (message.type.startsWith('slots-')) return null // of another chain
+    if (message.type.startsWith('slots-')) return null // it comes from another chain
     const before = stateOf(replica)
     return () => {
       const after = stateOf(replica)

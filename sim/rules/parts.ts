@@ -4,7 +4,7 @@ import { RuleViolation } from './violation.ts'
 
 const RULE = { rule: 'each part of a collection belongs to a living root or lies in a grave', section: '3.2' }
 
-/** Checks that no part is left that nobody can reach any more and nobody will delete. */
+/** Checks that no part is left that can no longer be reached and will never be deleted. */
 export function checkParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }

@@ -186,7 +186,7 @@ export class SimDataServer {
     this.#log.rot()
   }
 
-  // For observers.
+  // Observers use the following members.
 
   get memory(): SimMemory {
     return this.#memory

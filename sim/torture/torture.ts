@@ -98,7 +98,7 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
       faults: options.faults ?? FAULT_KINDS,
       transport: options.transport,
     })
-    process.on('exit', remove) // behind the disks' own: they are unmounted then
+    process.on('exit', remove) // this runs after the disks' own handler has unmounted them
     talk.signal.throwIfAborted()
     const faults = allowedFaults(options, ground, talk)
     return await onGround(options, { directory, ground, faults }, talk)

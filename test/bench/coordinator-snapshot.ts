@@ -136,7 +136,7 @@ async function measureMember(path: string, count: number): Promise<void> {
     )
   }
   await running.stop()
-  running = await start(path, SNAPSHOT_ENTRIES) // from a snapshot
+  running = await start(path, SNAPSHOT_ENTRIES) // it starts from a snapshot
   await running.stop()
 }
 

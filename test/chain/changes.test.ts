@@ -185,7 +185,7 @@ test('who waits too long is told how far the feed has come; who has gone is forg
   expect([one.replies.has(gone), one.replica.waitingChanges.length]).toEqual([false, 0])
 })
 
-test('a position that is not kept any more, too many who wait, and a replica that leaves', () => {
+test('a position that is no longer kept, too many who wait, and a replica that leaves', () => {
   const one = soleMember({ retainedBytesMax: 300, waitingReadsMax: 2 })
   for (let i = 0; i < 10; i++) one.put('k', 'x'.repeat(50))
   one.commit()

@@ -77,7 +77,7 @@ describe('logs', () => {
     return cluster.coordinators.find(({ name }) => name !== leader)?.name ?? ''
   }
 
-  /** At every replica in turn: reads are spread. */
+  /** Checks the keys at every replica in turn, because reads are spread. */
   async function checkAll(): Promise<void> {
     for (let round = 0; round < 3; round++) {
       const values = await client.getMany(Array.from({ length: KEYS }, (_, n) => `key/${n}`))

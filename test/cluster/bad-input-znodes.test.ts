@@ -129,7 +129,7 @@ test('garbage in the options of the cluster: whoever starts meanwhile says so, a
     await zk.setData(path, bad)
     n3.start()
     await saysSo(n3, `${path} holds no cluster options`, said)
-    expect(await n3.stop()).toBe(0) // also while it waits
+    expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()
   await zk.setData(path, good)

@@ -200,7 +200,7 @@ describe('zookeeper', () => {
     expect(it.isReady()).toBe(true)
     it.submit(read('a'))
     it.submit({ type: 'insert', key: 'b', value: bytes('v') })
-    it.feed(reply(0)) // of sync
+    it.feed(reply(0)) // this answers the sync
     expect(it.answers).toEqual([])
     it.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // data of one byte, and what follows
     expect(it.answers).toEqual(['0: done'])

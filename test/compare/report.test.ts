@@ -11,7 +11,7 @@ import { fixtureResults } from './fixture.ts'
 
 const results = fixtureResults()
 
-/** The same made-up comparison, one system so many times as fast. */
+/** Returns the made-up comparison with one system so many times as fast. */
 function faster(system: string, times: number): Results {
   return {
     ...results,

@@ -363,7 +363,7 @@ describe.each([
     const [before] = subject.store.sessionsAfter(asSessionId(0), 1) // a copy, as in a snapshot page
     subject.store.apply({ ...entry(4), origin: origin(1, 3, 3) })
     expect(before?.origins.length).toBe(2)
-    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) }) // again: already known
+    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) }) // the store knows this one already
     await everywhere(subject, (store) => {
       const origins = [{ seq: 4, origin: origin(1, 3, 3) }]
       const expected = { session, owner: 'ann/1', lastSeq: 4, origins }

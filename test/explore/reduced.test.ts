@@ -6,7 +6,7 @@ import type { ChainScope } from '../../sim/explore/chain/scope.ts'
 import type { Model } from '../../sim/explore/search.ts'
 import { explored, violationsOf } from './explored.ts'
 
-/** The same model, in which every state is visited for itself. */
+/** Changes a model so that every state is visited for itself. */
 const inFull = (model: Model): Model => ({
   width: model.width,
   after: model.after,

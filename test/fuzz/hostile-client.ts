@@ -43,7 +43,7 @@ class HostileClient {
       this.#resolve = resolve
       this.#reject = reject
     })
-    this.#timer = setTimeout(() => this.#fail('nothing happens any more'), PATIENCE_MS)
+    this.#timer = setTimeout(() => this.#fail('nothing more happens'), PATIENCE_MS)
     const localAddress = `127.0.0.${2 + (number % ADDRESSES)}`
     const socket = connect({ port, host: '127.0.0.1', localAddress, noDelay: true })
     this.#socket = socket

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
-function offencesOf(source: string): readonly string[] {
-  const { status, lines } = runScript('check-english.mjs', '--root', tree({ 'chain/a.ts': source }), 'chain')
+function offencesOf(source: string, path = 'chain/a.ts'): readonly string[] {
+  const { status, lines } = runScript('check-english.mjs', '--root', tree({ [path]: source }), 'chain')
   expect(lines.at(-1)).toMatch(/^english: 1 files, /)
   expect(status).toBe(lines.length > 1 ? 1 : 0)
   return lines.slice(0, -1)
@@ -24,4 +24,20 @@ test('a doc comment begins with what the thing is or does', () => {
     'chain/a.ts:1: a doc comment begins with "Of": say first what the thing is or does',
     'chain/a.ts:2: a doc comment begins with "As": say first what the thing is or does',
   ])
+})
+
+test('no comment begins with "The same", though a later sentence may', () => {
+  expect(offencesOf('// A key.\n// The same key.\n/** A key. The same key. */\n')).toEqual([])
+  expect(offencesOf('// The same key.\n/**\n * The same.\n */\n')).toEqual([
+    'chain/a.ts:1: a comment begins with "The same": say what',
+    'chain/a.ts:2: a comment begins with "The same": say what',
+  ])
+})
+
+test('comments, messages and documents say "no longer"', () => {
+  const phrase = (gap: string) => `not any${gap}more`
+  const at = (place: string) => `chain/${place}: write "no longer", or "nothing more"`
+  expect(offencesOf('// It has many more.\n')).toEqual([])
+  expect(offencesOf(`a('${phrase(' ')}')\n// ${phrase('\n// ')}\n`)).toEqual([at('a.ts:1'), at('a.ts:2')])
+  expect(offencesOf(`\n${phrase(' ')}\n`, 'chain/a.md')).toEqual([at('a.md:2')])
 })

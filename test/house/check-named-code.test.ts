@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
-test('a page that links a name to a file of code is told when that file does not define it any more', () => {
+test('a page that links a name to a file of code is told when that file no longer defines it', () => {
   const code = [
     'export function onWrite(a: number) {\n  gone(a)\n}',
     'class Door {\n  #take(args: Args): boolean {\n    return false\n  }\n  readonly end = () => {}\n}',
@@ -16,8 +16,8 @@ test('a page that links a name to a file of code is told when that file does not
   const { status, lines } = runScript('check-named-code.mjs', '--root', root)
   expect(status).toBe(1)
   expect(lines).toEqual([
-    'docs/a.md:5: chain/a.ts does not define gone any more: name what has taken its place',
-    'docs/a.md:6: chain/a.ts does not define onWrit any more: name what has taken its place',
+    'docs/a.md:5: chain/a.ts no longer defines gone: name what has taken its place',
+    'docs/a.md:6: chain/a.ts no longer defines onWrit: name what has taken its place',
     'docs/a.md:7: b.ts does not exist',
     'named code: 7 links, 3 offences',
   ])

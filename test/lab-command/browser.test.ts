@@ -88,7 +88,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
     await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
     await lab.close()
     await page.getByText('the server of this page does not answer').waitFor()
-    // That nobody listens any more is the browser's own remark.
+    // The browser itself remarks that the server no longer listens.
     expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
     await page.close()
   } finally {

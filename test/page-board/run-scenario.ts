@@ -20,7 +20,7 @@ interface Scenario extends Recording {
   readonly expected: Expected
 }
 
-/** Never throws. Empty lines and lines that begin with # are ignored. */
+/** Reads a scenario, and never throws. Empty lines and lines that begin with # are ignored. */
 export function parseScenario(text: string): Scenario | Wrong {
   const lines = text.split('\n').map((line) => line.trim())
   if (lines.length > LINES_MAX)

@@ -45,7 +45,7 @@ const WAYS: Readonly<Record<string, (runner: Runner, toMs: number) => Promise<vo
 /** The history of the clients, and the verdict on it. */
 const seenOn = (board: Board | null) => ({ clients: board?.view.clients, verdict: board?.verdict })
 
-/** The same actions, without any player. */
+/** Runs the actions of a scenario without a player. */
 const plainRun = ({ options, actions }: BoardScenario, untilMs: number) =>
   Board.open(
     options,

@@ -4,7 +4,7 @@ import type { SimulationOptions } from '../../sim/simulate.ts'
 /**
  * The worst case for a leader's lease:
  *
- * 1. Clients write, and then pause. The tail does not hear the leader any more, but the third member does, so
+ * 1. Clients write, and then pause. The tail no longer hears the leader, but the third member does, so
  * the leader's lease goes on.
  * 2. The leader loses its links to all other servers, but keeps its clients. At the same moment the third
  * member restarts, and so forgets the leader.

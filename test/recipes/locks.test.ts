@@ -114,7 +114,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     const next = acquireLock(world.client(), '/locks/dead')
     mortal.die()
     const lock = await next
-    await aborted(first.signal) // by its own clock: nobody can tell it
+    await aborted(first.signal) // its own clock decides, because nobody can tell it
     expect(lock.token).toBeGreaterThan(first.token)
     mortal.revive()
     await eventually('the session is known to be over', () => mortal.client.state === 'expired')

@@ -307,7 +307,7 @@ describe('changes reach open connections', () => {
     wire.close()
   })
 
-  test('who listens to what he may not hear any more, or is gone, loses the connection', async () => {
+  test('a user who listens to what is no longer granted, or who is removed, loses the connection', async () => {
     const [listener, other] = await Promise.all([openAs('ann'), openAs('ann')])
     await listener.ask('SUBSCRIBE', 'users/news')
     ann.grants = grants('read:elsewhere/')

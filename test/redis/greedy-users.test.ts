@@ -99,7 +99,7 @@ describe('subscriptions', () => {
   })
 })
 
-test('KEYS ends when nobody waits for its answer any more', async () => {
+test('KEYS ends when its client no longer waits for the answer', async () => {
   const session = {
     principal: { ...userNamed('ann'), grants: [{ role: 'read', prefix: asKey('') }] },
     area: '',

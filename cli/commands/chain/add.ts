@@ -36,7 +36,7 @@ export const addCommand = command({
       const unknown: string[] = []
       for (const server of servers) {
         const wasDrained = await removeMarker(client, server)
-        if (wasDrained) say(`${server} is not drained any more`)
+        if (wasDrained) say(`${server} is no longer drained`)
         // A server that was drained may be restarting at the moment, so wait for it.
         if (!tree.servers.has(server) && !(wasDrained && wait)) unknown.push(server)
       }

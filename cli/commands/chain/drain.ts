@@ -39,7 +39,7 @@ export const drainCommand = command({
     await withEnsemble({ ...args, endless: wait && !undo }, async (client) => {
       if (undo) {
         const was = await removeMarker(client, server)
-        return say(was ? `${server} is not drained any more` : `${server} was not being drained`)
+        return say(was ? `${server} is no longer drained` : `${server} was not being drained`)
       }
       const tree = await readClusterTree(client)
       if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {

@@ -117,6 +117,6 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   )
   if (left.length > 0)
     say(
-      `${left.join(' and ')} ${left.length > 1 ? 'do' : 'does'} not belong to it any more: never start ${left.length > 1 ? 'them' : 'it'} again with the old ${left.length > 1 ? 'directories' : 'directory'}`,
+      `${left.join(' and ')} no longer ${left.length > 1 ? 'belong' : 'belongs'} to it: never start ${left.length > 1 ? 'them' : 'it'} again with the old ${left.length > 1 ? 'directories' : 'directory'}`,
     )
 }

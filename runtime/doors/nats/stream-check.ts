@@ -15,7 +15,7 @@ interface StreamCheckOptions {
 /**
  * Warns about each harmful stream once. A stream acknowledges whatever it stores. If it covers the subjects
  * of requests, clients get that acknowledgement before the gateway's answer. Streams over the feed's former
- * subjects store nothing any more.
+ * subjects no longer store anything.
  */
 export class StreamCheck {
   readonly #options: StreamCheckOptions
@@ -46,7 +46,7 @@ export class StreamCheck {
         await this.#streamsOver(`${base}.feed.>`),
       ]
       for (const stream of former.filter((name) => !current.includes(name) && !answering.includes(name)))
-        this.#tell(stream, `a stream keeps subjects on which no changes are published any more: ${advice}`)
+        this.#tell(stream, `a stream keeps subjects on which changes are no longer published: ${advice}`)
     } catch (error) {
       // Nobody answers without JetStream, or while the broker is away. Without permission, do not ask again.
       if (error instanceof NatsError && error.isPermissionError()) this.close()

@@ -35,7 +35,7 @@ export class Overlay {
   #cleared = false
   #touched = false
 
-  /** Whether nothing beneath this overlay counts any more. */
+  /** Whether all that lies beneath this overlay no longer counts. */
   get cleared(): boolean {
     return this.#cleared
   }

@@ -5,7 +5,7 @@ import { agrees, EMPTY_TREE, type Outcome, run, type Tree } from './tree.ts'
 
 export type ZnodeOperation = Operation<ZnodeInput, ZnodeOutput>
 
-/** `zxid`: nothing can be inserted up to here any more. */
+/** `zxid`: nothing more can be inserted up to here. */
 interface State {
   readonly tree: number
   readonly zxid: number

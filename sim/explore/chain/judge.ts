@@ -180,7 +180,7 @@ export class Judge {
     return this.intern({ ...record, writes, reads })
   }
 
-  /** The same state without any reads; the state itself where a read has not ended. */
+  /** Returns this state without any reads, or the state itself if a read has not ended. */
   withoutEndedReads(id: number): number {
     const known = this.#readless.get(id)
     if (known !== undefined) return known

@@ -5,7 +5,7 @@ import { World } from './world.ts'
 
 const SEEDS = 60
 const ROUNDS_MAX = 600
-/** A manager that has moved nothing for so many rounds will move nothing any more. */
+/** A manager that has moved nothing for so many rounds will move nothing more. */
 const QUIET_ROUNDS = 25
 
 const configsOf = (world: World): ChainConfig[] =>

@@ -303,7 +303,7 @@ describe('joining', () => {
     )
   })
 
-  test('a joiner that is gone, drained, or not needed any more is let go', () => {
+  test('a joiner that is gone, drained, or no longer needed is let go', () => {
     expect(next({ servers: three, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
     expect(next({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
     expect(next({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe('cancel-join: n1 n2 n3')

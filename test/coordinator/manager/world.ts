@@ -39,7 +39,7 @@ export interface Server {
   /** Survives everything but a wipe. `last` counts committed writes that it holds. */
   readonly disk: Map<ChainId, { epoch: Epoch; last: number }>
   readonly replicas: Map<ChainId, Replica>
-  /** On the disk: the newest configuration that it has obeyed. */
+  /** The newest configuration that it has obeyed, as its disk keeps it. */
   readonly memory: Map<ChainId, ChainConfig>
 }
 
@@ -53,7 +53,7 @@ export interface Chain {
   readonly silences: Set<string>
   committed: number
   reset: ResetOrder | null
-  /** Commits of older epochs count for nothing any more: an operator has given them up. */
+  /** Commits of older epochs no longer count: an operator has given them up. */
   resetEpoch: number
 }
 

@@ -212,7 +212,7 @@ export class Cluster {
       .join('; ')
   }
 
-  /** One member alone, the leader if there is one as often as not; or nobody any more. */
+  /** Cuts one member off, half of the time the leader if there is one, or ends the cut. */
   #cutOff(node: Node): void {
     const leader = this.nodes.find(({ member }) => member.raft.role.type === 'leader')
     const alone = this.#rng.chance(0.5) ? (leader ?? node) : node

@@ -65,7 +65,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     const leader = new Member()
     elect(leader)
     expect(refused(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
-    // Its first entry is on the disks of a and b. So the former leader cannot be elected any more, and its
+    // Its first entry is on the disks of a and b. So the former leader can no longer be elected, and its
     // uncommitted entries are void.
     matched(leader, B)
     expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
@@ -167,10 +167,10 @@ describe('removal', () => {
     expect(effects.committed).toEqual([2])
     expect(effects.sent('timeout-now', B)).toHaveLength(1)
     expect(leader.raft.role.type).toBe('follower')
-    expect(leader.tick(100).of('send')).toEqual([]) // and never stands again
+    expect(leader.tick(100).of('send')).toEqual([]) // it never stands again
   })
 
-  test('who is removed hears of it, then of nothing any more', () => {
+  test('a removed member hears of it, and then of nothing more', () => {
     const leader = settledLeader()
     matched(leader, C)
     const effects = change(leader, voter(A), voter(B))

@@ -34,7 +34,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     const asked = read(leader, 7)
     expect(asked.sent('append-entries').map(({ message }) => message.round)).toEqual([2, 2])
     expect(asked.of('read-ready')).toEqual([])
-    expect(answerRound(leader, B, 1).of('read-ready')).toEqual([]) // of a round before it
+    expect(answerRound(leader, B, 1).of('read-ready')).toEqual([]) // this answers an earlier round
     expect(answerRound(leader, B, 2).of('read-ready')).toEqual([{ type: 'read-ready', id: 7, index: 1 }])
   })
 

@@ -40,7 +40,7 @@ class Replica implements StudentReplica {
   #ready = false
   /** From those that have heard of an epoch before us. */
   #early: { readonly from: string; readonly message: Message }[] = []
-  /** At the head: which put waits for which length to be acknowledged. */
+  /** The head notes which put waits for which length to be acknowledged. */
   #waiting: { readonly length: number; readonly request: number }[] = []
 
   constructor(self: string, out: Out, mutant: Mutant) {

@@ -67,7 +67,7 @@ test('closing a session removes its ephemerals at once', async () => {
   await expect(ensemble.connect(2, { session: client.session })).rejects.toThrow(Expired)
 })
 
-test('a session resumed at another member ends the old connection, which can change nothing any more', async () => {
+test('a session resumed at another member ends the old connection, which can no longer change anything', async () => {
   const [from, to] = [await ensemble.leader(), await ensemble.follower()]
   const before = await ensemble.connect(from, { timeoutMs: 40_000 })
   await before.create('/moving', 'before', EPHEMERAL)

@@ -83,5 +83,5 @@ test('streams that answer in place of the gateway, or keep the subjects of an ea
   await streams.streams.add({ name: 'former', subjects: ['catenary.third.kv.feed.>'] })
   const { said } = await serve('third')
   await expect.poll(() => said.join('\n')).toMatch(/answers requests in place of the gateway.*greedy/)
-  await expect.poll(() => said.join('\n')).toMatch(/no changes are published any more.*former/)
+  await expect.poll(() => said.join('\n')).toMatch(/changes are no longer published.*former/)
 })

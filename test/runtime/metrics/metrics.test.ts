@@ -115,7 +115,7 @@ describe('/metrics', () => {
     for (const part of ['expr: ', 'severity: ', 'summary: ', 'action: '])
       expect(rules.split(part).length, part).toBe(rules.split('- alert: ').length)
 
-    // A coordinator, too, says so before it cannot write any more.
+    // A coordinator, too, says so before it can no longer write.
     expect(await allPages()).toContain('catenary_disk_full 1')
     const explained = readFileSync(join(DOCS, 'OPERATIONS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))

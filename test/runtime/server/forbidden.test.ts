@@ -73,7 +73,7 @@ test('a hash or a script needs the role over its keys', async () => {
   await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code })
 })
 
-test('a watch that waits tells nothing any more once its grant has been taken away', async () => {
+test('a watch that waits tells nothing more once its grant has been taken away', async () => {
   const operator = await connected(memberCredentials(secret))
   const bob = await connected({ user: 'bob', password })
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()

@@ -42,7 +42,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     'theirs',
   )
   await new Promise<void>((resolve) => {
-    // In the name of a server that this one knows.
+    // The peer dials in the name of a server that this one knows.
     const peer = openTcpDial({
       self: 'n2',
       cluster,

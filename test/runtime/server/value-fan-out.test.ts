@@ -236,7 +236,7 @@ describe('values fanned out', () => {
     expect(row.fanOuts.get(n3)?.counts.fetched).toBe(1)
   })
 
-  test('that nobody has any more are as a link that broke', () => {
+  test('that are no longer kept are as a link that broke', () => {
     const row = new Row()
     row.write(entry(1))
     row.link(n1, n3).splice(0)

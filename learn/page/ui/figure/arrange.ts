@@ -21,7 +21,7 @@ export interface Size {
 export interface Dot extends Point {
   /** The way of the message. Only messages of one way stand for each other. */
   readonly way: string
-  /** Never hidden behind another: somebody looks at it. */
+  /** Whether somebody looks at it. Then it is never hidden behind another. */
   readonly chosen: boolean
   /** The size of its label, with and without the number of those behind it; null: it has none. */
   readonly label: (several: boolean) => Size | null

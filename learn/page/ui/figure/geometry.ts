@@ -219,7 +219,7 @@ const CLEAR = 14
 const CLEAR_SHARE_MAX = 0.35
 const CLEAR_SHARE_OF_ARC = 0.14
 
-/** The same as `pointOn`, for something that has a size. */
+/** Places a dot on a curve, and keeps it clear of the cards at both ends. */
 export function dotOn(curve: Curve, t: number, scale = 1): Point {
   const { from, bend, to } = curve
   const isArc = from.y === to.y && bend.y !== from.y

@@ -169,7 +169,7 @@ function Tools(props: {
   )
 }
 
-/** The same in words, for those who cannot see it. */
+/** Lists the latest messages in words, for those who cannot see the diagram. */
 function Recent({ arrows }: { readonly arrows: readonly ArrowView[] }) {
   const last = arrows.filter(({ routine }) => !routine).slice(-LISTED)
   return (
