@@ -1,5 +1,6 @@
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
+import type { SessionPlatform } from './platform.ts'
 
 export interface CoordinatorOptions {
   /**
@@ -239,6 +240,8 @@ export interface CoordinatorClient {
 
   readonly state: CoordinatorState
   readonly session: SessionInfo
+  /** The clock and the ids that recipes use, so that they also run in the simulator. */
+  readonly platform: Pick<SessionPlatform, 'timers' | 'uniqueId'>
   /** Opens a new session after the old one expired. */
   renew(): void
   /**

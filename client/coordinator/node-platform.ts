@@ -10,6 +10,7 @@ import type { Link, LinkEvents, SessionPlatform } from './platform.ts'
 export const nodePlatformOver = (tls: TlsSource | null): SessionPlatform => ({
   timers: nodeTimers,
   random: () => Math.random(),
+  uniqueId: () => crypto.randomUUID(),
   dial: (address, events) => dial(address, tls, events),
   onBug: endWithBug,
 })

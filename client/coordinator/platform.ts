@@ -23,6 +23,8 @@ export interface SessionPlatform {
   readonly timers: Timers
   /** Returns a random number from 0 to below 1. */
   random(): number
+  /** Returns a text that no other call returns, in any process. It can be part of a znode's name. */
+  uniqueId(): string
   dial(address: Address, events: LinkEvents): Link
   /** Called with an error that is a bug of ours, or of a callback. It must end the process. */
   readonly onBug: (error: unknown) => void

@@ -47,12 +47,7 @@ export function coordinatorOver(options: CoordinatorOptions, platform: SessionPl
     renewExpired: options.renewExpired ?? false,
     chroot: prefix,
   })
-  const client = new SessionClient({
-    session,
-    chroot: prefix,
-    acl: options.acl ?? EVERYBODY,
-    onBug: platform.onBug,
-  })
+  const client = new SessionClient({ session, chroot: prefix, acl: options.acl ?? EVERYBODY, platform })
   // Ignore errors here: requests that need the identity fail as well.
   for (const { scheme, auth } of options.auth ?? []) client.addAuth(scheme, auth).catch(() => {})
   return client
@@ -62,18 +57,18 @@ class SessionClient implements CoordinatorClient {
   readonly #session: Session
   readonly #chroot: string
   readonly #acl: readonly Acl[]
-  readonly #onBug: SessionPlatform['onBug']
+  readonly platform: SessionPlatform
 
   constructor(options: {
     readonly session: Session
     readonly chroot: string
     readonly acl: readonly Acl[]
-    readonly onBug: SessionPlatform['onBug']
+    readonly platform: SessionPlatform
   }) {
     this.#session = options.session
     this.#chroot = options.chroot
     this.#acl = options.acl
-    this.#onBug = options.onBug
+    this.platform = options.platform
   }
 
   get state(): CoordinatorState {
@@ -254,7 +249,7 @@ class SessionClient implements CoordinatorClient {
         .ask(type, request as never, `${type} ${path}`, forgotten, forgotten)
         .catch((error: unknown) => {
           forgotten()
-          if (!isCoordinatorError(error)) this.#onBug(error)
+          if (!isCoordinatorError(error)) this.platform.onBug(error)
         })
     // Other watches of this path relied on the removed one.
     if (watches.isCovered(path, ['persistent']))
@@ -331,7 +326,7 @@ class SessionClient implements CoordinatorClient {
     return keepReading({
       read,
       deliver,
-      onBug: this.#onBug,
+      onBug: this.platform.onBug,
       onState: (listener) => this.onState(listener),
     })
   }

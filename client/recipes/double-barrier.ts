@@ -84,7 +84,7 @@ async function look(
 
 /** Registers for a round. Null: it no longer takes newcomers. */
 function registration(client: CoordinatorClient, path: string, round: number): Making<string | null> {
-  const prefix = uniquePrefix(path, 'process')
+  const prefix = uniquePrefix(client, path, 'process')
   return {
     find: () => findByPrefix(client, path, prefix),
     async create() {

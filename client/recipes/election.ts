@@ -1,7 +1,7 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { type HeldZnode, inOrder, predecessor, standInLine } from './held-znode.ts'
-import { persistently, type WaitOptions } from './persistence.ts'
+import { type HeldZnode, type HoldOptions, inOrder, predecessor, standInLine } from './held-znode.ts'
+import { persistently } from './persistence.ts'
 
 /**
  * Stands for election, and resolves when elected. It is the lock without herd effect, with data about the
@@ -18,7 +18,7 @@ import { persistently, type WaitOptions } from './persistence.ts'
 export const becomeLeader = (
   client: CoordinatorClient,
   path: string,
-  options: { readonly data?: ZnodeData } & WaitOptions = {},
+  options: { readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> =>
   standInLine(client, { ...options, parent: path, label: 'candidate', blockedBy: predecessor })
 

@@ -21,7 +21,7 @@ export async function joinGroup(
 ): Promise<HeldZnode> {
   const { name = 'member', data = null, signal } = options
   const making = sequentialZnode(client, { parent: path, label: name, data, ephemeral: true })
-  return withOwnZnode(client, making, (own) => HeldZnode.of(client, own, signal), signal)
+  return withOwnZnode(client, making, (own) => HeldZnode.of(client, own, options), signal)
 }
 
 /**

@@ -4,7 +4,6 @@
  */
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
 import { CoordinatorError } from '../coordinator/errors.ts'
-import { nodeTimers } from '../node-timers.ts'
 import { atMost, deleteOwn, sequentialZnode, withOwnZnode } from './own-znode.ts'
 import { persistently, untilGone, type WaitOptions } from './persistence.ts'
 
@@ -17,6 +16,15 @@ export const isNamed = (name: string, label: string): boolean => name.startsWith
 /** Sorts names by their arrival. */
 export const inOrder = (names: readonly string[]): string[] =>
   [...names].sort((a, b) => sequenceOf(a) - sequenceOf(b))
+
+export interface HoldOptions extends WaitOptions {
+  /**
+   * Whether `HeldZnode.signal` waits until a coordinator says that the session has ended, however long none
+   * can be reached. Somebody else may be the holder by then. So this is only for a holder that acts by
+   * requests of this session alone: they fail once it has ended. Default: false.
+   */
+  readonly keepWhileCutOff?: boolean
+}
 
 /** Something that is held by an ephemeral znode: a lock, an office, a membership. */
 export class HeldZnode implements AsyncDisposable {
@@ -32,16 +40,17 @@ export class HeldZnode implements AsyncDisposable {
   readonly #sessionId: bigint
   #released = false
 
-  private constructor(client: CoordinatorClient, path: string, token: number) {
+  private constructor(client: CoordinatorClient, path: string, token: number, keepWhileCutOff: boolean) {
     this.#client = client
     this.#sessionId = client.session.sessionId
     this.path = path
     this.token = token
-    this.#stop = this.#observe()
+    this.#stop = this.#observe(keepWhileCutOff)
   }
 
   /** @throws {CoordinatorError} `NO_NODE`: it is gone already, deleted by an operator or with the session. */
-  static async of(client: CoordinatorClient, path: string, signal?: AbortSignal): Promise<HeldZnode> {
+  static async of(client: CoordinatorClient, path: string, options: HoldOptions = {}): Promise<HeldZnode> {
+    const { signal, keepWhileCutOff = false } = options
     let held: HeldZnode | null = null
     let gone = false
     const watch = () => {
@@ -50,7 +59,7 @@ export class HeldZnode implements AsyncDisposable {
     }
     const stat = await persistently(() => client.exists(path, { watch }), signal)
     if (stat === null || gone) throw new CoordinatorError('NO_NODE', `${path} was deleted`)
-    held = new HeldZnode(client, path, stat.czxid)
+    held = new HeldZnode(client, path, stat.czxid, keepWhileCutOff)
     return held
   }
 
@@ -69,7 +78,7 @@ export class HeldZnode implements AsyncDisposable {
     this.#lost.abort(reason)
   }
 
-  #observe(): Stop {
+  #observe(keepWhileCutOff: boolean): Stop {
     let doubt: { cancel(): void } | null = null
     const stop = this.#client.onState((state) => {
       doubt?.cancel()
@@ -77,10 +86,10 @@ export class HeldZnode implements AsyncDisposable {
       if (state === 'expired')
         this.lose(new CoordinatorError('SESSION_EXPIRED', `${this.path} went with its session`))
       if (state === 'closed') this.lose(new CoordinatorError('CLOSED', `${this.path} went with its client`))
-      if (state !== 'disconnected') return
+      if (state !== 'disconnected' || keepWhileCutOff) return
       // The client notices silence after two thirds of the timeout. Use the rest, with a margin for clocks.
       const leftMs = this.#client.session.timeoutMs * 0.3
-      doubt = nodeTimers.after(leftMs, () =>
+      doubt = this.#client.platform.timers.after(leftMs, () =>
         this.lose(
           new CoordinatorError('CONNECTION_LOSS', `${this.path}: no coordinator was reached in time`),
         ),
@@ -101,7 +110,7 @@ export class HeldZnode implements AsyncDisposable {
     this.#stop()
     const isSure = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
     const deleted = deleteOwn(this.#client, { path: this.path, czxid: this.token, isSure })
-    await atMost(this.#client.session.timeoutMs, deleted)
+    await atMost(this.#client, this.#client.session.timeoutMs, deleted)
   }
 
   /** `await using lock = await acquireLock(...)` releases at the end of the block. */
@@ -123,7 +132,7 @@ export async function standInLine(
     readonly label: string
     readonly data?: ZnodeData
     readonly blockedBy: (own: string, line: readonly string[]) => string | null
-  } & WaitOptions,
+  } & HoldOptions,
 ): Promise<HeldZnode> {
   const { parent, label, data = null, blockedBy, signal } = options
   const turn = async (path: string): Promise<HeldZnode> => {
@@ -132,7 +141,7 @@ export async function standInLine(
       const line = inOrder(await persistently(() => client.getChildren(parent), signal))
       if (!line.includes(own)) throw new CoordinatorError('NO_NODE', `${path} was deleted while it waited`)
       const before = blockedBy(own, line)
-      if (before === null) return await HeldZnode.of(client, path, signal)
+      if (before === null) return await HeldZnode.of(client, path, options)
       await untilGone(client, `${parent}/${before}`, options)
     }
   }

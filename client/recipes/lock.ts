@@ -40,12 +40,12 @@ export async function acquireSimpleLock(
 ): Promise<HeldZnode> {
   const { signal } = options
   for (;;) {
-    const id = crypto.randomUUID()
+    const id = client.platform.uniqueId()
     const making = {
       find: () => findByData(client, path, id),
       create: () => tryCreate(client, path, id),
     }
-    const held = await withOwnZnode(client, making, () => HeldZnode.of(client, path, signal), signal)
+    const held = await withOwnZnode(client, making, () => HeldZnode.of(client, path, options), signal)
     if (held !== null) return held
     await untilGone(client, path, options)
   }

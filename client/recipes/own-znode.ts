@@ -8,7 +8,6 @@
  */
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { nodeTimers } from '../node-timers.ts'
 import { persistently } from './persistence.ts'
 
 interface OwnZnode {
@@ -53,7 +52,7 @@ export async function withOwnZnode<Result, Path extends string | null>(
     }, signal)
     return typeof path === 'string' ? await use(path) : (path as Exclude<Path, string>)
   } catch (error) {
-    if (lastTry !== null) await atMost(TIDY_MS, takeBack(client, find, lastTry))
+    if (lastTry !== null) await atMost(client, TIDY_MS, takeBack(client, find, lastTry))
     throw error
   }
 }
@@ -75,10 +74,10 @@ async function takeBack(
 }
 
 /** Resolves with `work`, or after this time. */
-export async function atMost(ms: number, work: Promise<void>): Promise<void> {
+export async function atMost(client: CoordinatorClient, ms: number, work: Promise<void>): Promise<void> {
   let late = { cancel: () => {} }
   const patience = new Promise<void>((resolve) => {
-    late = nodeTimers.after(ms, resolve)
+    late = client.platform.timers.after(ms, resolve)
   })
   try {
     await Promise.race([work, patience])
@@ -100,7 +99,7 @@ export function sequentialZnode(
   },
 ): Making<string> {
   const { parent, label, data = null, ephemeral } = options
-  const prefix = uniquePrefix(parent, label)
+  const prefix = uniquePrefix(client, parent, label)
   return {
     find: () => findByPrefix(client, parent, prefix),
     async create() {
@@ -117,8 +116,8 @@ export function sequentialZnode(
 }
 
 /** The path without its number, such as `/locks/a/lock-<guid>-`. */
-export const uniquePrefix = (parent: string, label: string): string =>
-  `${parent}/${label}-${crypto.randomUUID()}-`
+export const uniquePrefix = (client: CoordinatorClient, parent: string, label: string): string =>
+  `${parent}/${label}-${client.platform.uniqueId()}-`
 
 export function findByPrefix(
   client: CoordinatorClient,

@@ -81,7 +81,7 @@ async function claimOne(
 ): Promise<QueueItem | null> {
   const item = `${path}/items/${name}`
   const claim = `${path}/claims/${name}`
-  const id = crypto.randomUUID()
+  const id = client.platform.uniqueId()
   const create = () =>
     unlessTaken(async () => {
       await client.multi([

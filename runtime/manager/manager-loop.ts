@@ -5,6 +5,8 @@
  */
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { becomeLeader } from '../../client/recipes/election.ts'
+import type { HeldZnode } from '../../client/recipes/held-znode.ts'
 import type { PlannerLimits } from '../../coordinator/manager/limits.ts'
 import { plan } from '../../coordinator/manager/planner.ts'
 import { isAtRest } from '../../coordinator/manager/rest.ts'
@@ -32,7 +34,6 @@ import {
 import type { ControlPorts } from '../control-ports.ts'
 import { closeTree } from './close-tree.ts'
 import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
-import { Election } from './election.ts'
 import { Pace } from './pace.ts'
 import { stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
@@ -98,7 +99,8 @@ type Until = 'time passes' | 'something changes'
 
 /** State that belongs to one session, and ends with it. */
 interface Term {
-  readonly election: Election
+  /** The znode that holds the office, or why the election failed; null: this manager is no candidate. */
+  candidacy: HeldZnode | CoordinatorError | 'waiting' | null
   readonly mirror: TreeMirror
   /** The cluster's options, as this session has last seen them. */
   cluster: FoundCluster | null
@@ -223,9 +225,8 @@ export class ManagerLoop implements Manager {
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
     if (!cluster) return 'time passes'
-    const leads = await term.election.leads()
     if (term !== this.#term) return 'time passes'
-    if (!leads) {
+    if (!this.#leads(term)) {
       if (term.office) this.#log.warn('another candidate leads: no longer the manager')
       term.office = null
       term.notes = null
@@ -242,6 +243,34 @@ export class ManagerLoop implements Manager {
     }
     await this.#closeTree(term)
     return await this.#planAndWrite(term, term.office, cluster)
+  }
+
+  /** Whether this manager leads. It waits for its turn in the background, and so follows the options. */
+  #leads(term: Term): boolean {
+    const { candidacy } = term
+    if (candidacy === 'waiting') return false
+    if (isCoordinatorError(candidacy)) {
+      term.candidacy = null
+      throw candidacy
+    }
+    if (candidacy?.signal.aborted === false) return true
+    term.candidacy = 'waiting'
+    // The znode of a lost office may still exist, and would block every later candidate.
+    const next = candidacy === null ? this.#standForElection() : candidacy.release().then(() => null)
+    const onEnd = (outcome: Term['candidacy']) => {
+      term.candidacy = outcome
+      this.#pace.wakeUp()
+    }
+    next.then(onEnd, (error) => (isCoordinatorError(error) ? onEnd(error) : this.#ports.onBug(error)))
+    return false
+  }
+
+  /** The manager keeps its office while it is cut off, because it acts only by writes of this session. */
+  async #standForElection(): Promise<HeldZnode> {
+    const options = { data: this.#options.name, keepWhileCutOff: true }
+    const held = await becomeLeader(this.#client, PATHS.manager, options)
+    held.signal.addEventListener('abort', this.#pace.wakeUp)
+    return held
   }
 
   /** Runs once a term: closes the znodes that were open before there was a secret. */
@@ -277,12 +306,9 @@ export class ManagerLoop implements Manager {
   }
 
   #newTerm(): Term {
-    const onChange = this.#pace.wakeUp
-    const client = this.#client
-    const election = new Election({ client, path: PATHS.manager, name: this.#options.name, onChange })
-    const mirror = new TreeMirror(client, onChange)
+    const mirror = new TreeMirror(this.#client, this.#pace.wakeUp)
     return {
-      ...{ election, mirror, cluster: null, isClusterStale: true },
+      ...{ candidacy: null, mirror, cluster: null, isClusterStale: true },
       ...{ isTreeClosed: false, notes: null, office: null },
     }
   }

@@ -88,6 +88,7 @@ export function sessionPlatform(place: SimPlace, life = new SimLife(place)): Ses
       every: (ms, run) => (life.isOver ? NO_TIMER : place.process.timers.every(ms, run)),
     },
     random: () => place.process.rng.fraction(),
+    uniqueId: () => place.process.rng.fraction().toString(36).slice(2),
     dial: ({ host }, events) => life.dial(host, events),
     onBug: life.onBug,
   }

@@ -70,9 +70,7 @@ export class SessionObserver {
    */
   watching(platform: SessionPlatform): SessionPlatform {
     return {
-      timers: platform.timers,
-      random: () => platform.random(),
-      onBug: platform.onBug,
+      ...platform,
       dial: (address, events) => {
         const connection = new ObservedConnection(this)
         return connection.over((inner) => platform.dial(address, inner), events)

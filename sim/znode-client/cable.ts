@@ -10,9 +10,7 @@ export class Cable {
 
   over(platform: SessionPlatform): SessionPlatform {
     return {
-      timers: platform.timers,
-      random: () => platform.random(),
-      onBug: platform.onBug,
+      ...platform,
       dial: (address, events) => {
         if (this.#silent) {
           platform.timers.after(1, () => events.onClose('nobody hears'))

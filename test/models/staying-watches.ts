@@ -23,9 +23,7 @@ export class WatchTranscript {
 
   over(platform: SessionPlatform): SessionPlatform {
     return {
-      timers: platform.timers,
-      random: () => platform.random(),
-      onBug: platform.onBug,
+      ...platform,
       dial: (address, events) => this.#listen((inner) => platform.dial(address, inner), events),
     }
   }

@@ -79,14 +79,9 @@ test.each(Object.entries(MAKING))(
 test.each(Object.entries(WAITING))(
   '%s: who gives up goes on, although no coordinator says a word',
   async (_, recipe) => {
-    const never = { cancel: () => {} }
     const client = coordinatorOver(
-      { servers: '127.0.0.1:1' },
-      {
-        ...nodePlatformOver(null),
-        timers: { nowMs: () => 0, after: () => never, every: () => never },
-        dial: () => ({ write: () => {}, destroy: () => {} }),
-      },
+      { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
+      { ...nodePlatformOver(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
     )
     const giveUp = new AbortController()
     const working = recipe(client, giveUp.signal)

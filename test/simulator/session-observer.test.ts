@@ -36,6 +36,7 @@ class Story {
   readonly #platform: SessionPlatform = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
     random: () => 0.5,
+    uniqueId: () => 'id',
     onBug: () => {},
     dial: (_, events) => {
       this.#member = events

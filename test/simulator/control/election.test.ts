@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { becomeLeader } from '../../../client/recipes/election.ts'
+import { PATHS } from '../../../runtime/cluster-znodes.ts'
+import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control-world.ts'
+
+/** Starts a process with a session. The returned function does something with it, and lets a second pass. */
+function visitor(world: ControlWorld, name: string) {
+  const session = world.session(name, { timeoutMs: SESSION_TIMEOUT_MS })
+  return async <Result>(act: (client: CoordinatorClient) => Promise<Result>): Promise<Result> => {
+    const result = await session.ask(act)
+    await world.seconds(1)
+    return result
+  }
+}
+
+const leading = (...all: ManagerProcess[]) => all.map(({ manager }) => manager.status().leads)
+
+test('the recipe gives an office up by the clock of its platform, unless it is to keep it', async () => {
+  const world = new ControlWorld()
+  const ask = visitor(world, 'candidate')
+  await world.seconds(1)
+  const usual = await ask((client) => becomeLeader(client, '/usual'))
+  const kept = await ask((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
+  world.network.cut('candidate', 'coordinator-1')
+  world.network.cut('coordinator-1', 'candidate')
+  await world.seconds(5)
+  expect([usual.signal.aborted, kept.signal.aborted]).toEqual([true, false])
+  world.heal()
+  await world.seconds(5)
+  expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
+})
+
+test('a manager keeps its place while the coordinators are away and its session lives', async () => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  await world.seconds(2)
+  const second = world.startManager('manager-2')
+  await world.seconds(1)
+  world.processOf('coordinator-1').crash()
+  await world.seconds(5)
+  world.at('coordinator-1').start()
+  await world.seconds(5)
+  expect(leading(first, second)).toEqual([true, false])
+})
+
+test('managers stand in one line with those of older versions, whose znodes have no unique id', async () => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  const old = visitor(world, 'old-manager')
+  await world.seconds(2)
+  const own = await old((client) =>
+    client.create(`${PATHS.manager}/candidate-`, 'old', { ephemeral: true, sequential: true }),
+  )
+  const third = world.startManager('manager-3')
+  await world.seconds(1)
+  // An older manager lists all children, and orders them by their last ten digits.
+  const names = await old((client) => client.getChildren(PATHS.manager))
+  const line = [...names].sort((a, b) => Number(a.slice(-10)) - Number(b.slice(-10)))
+  expect(line.map((name) => world.text(`${PATHS.manager}/${name}`))).toEqual([
+    'manager-1',
+    'old',
+    'manager-3',
+  ])
+  expect(leading(first, third)).toEqual([true, false])
+  first.process.crash()
+  await world.seconds(5)
+  expect(leading(third)).toEqual([false])
+  await old((client) => client.delete(own))
+  expect(leading(third)).toEqual([true])
+})
+
+test.each([
+  ['deleted', (client: CoordinatorClient, path: string) => client.delete(path)],
+  ['written', (client: CoordinatorClient, path: string) => client.setData(path, 'other')],
+])('a manager whose znode is %s goes to the end of the line', async (_, meddle) => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  const ask = visitor(world, 'operator')
+  await world.seconds(2)
+  const [own] = await ask((client) => client.getChildren(PATHS.manager))
+  const second = world.startManager('manager-2')
+  await world.seconds(1)
+  await ask<unknown>((client) => meddle(client, `${PATHS.manager}/${own}`))
+  expect(leading(first, second)).toEqual([false, true])
+  second.process.crash()
+  await world.seconds(5)
+  expect(leading(first)).toEqual([true])
+  expect(world.bugs).toEqual([])
+})
