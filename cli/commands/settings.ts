@@ -32,11 +32,12 @@ export const settingsCommand = command({
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
-    '$0 settings --session-timeout 5000': 'each server follows when it is restarted',
+    '$0 settings --session-timeout 5000':
+      'spares follow at once, and members when they are drained or restarted',
   },
   epilogue: [
     'replicas and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
-    'session-timeout: from the next start of each server, unless it was started with --session-timeout.',
+    'session-timeout: from the next session of each server, unless it was started with --session-timeout. A server begins one as soon as it is in no chain.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
@@ -101,7 +102,7 @@ export function settingsText(tree: ClusterTree): string {
       [
         'session-timeout',
         `${tree.options.sessionTimeoutMs} ms`,
-        late.length === 0 ? '' : `${late.join(', ')}, until its next start`,
+        late.length === 0 ? '' : `${late.join(', ')}, until it is drained or restarted`,
       ],
     ],
   )

@@ -32,6 +32,9 @@ const DELEGATIONS_END_PAUSE_MS = 10
 interface Life {
   readonly client: CoordinatorClient
   readonly incarnation: Incarnation
+  readonly askedMs: number
+  /** Whether the newest known configuration of each chain does without this server. */
+  readonly isOutside: Map<ChainId, boolean>
   /** Version of `/catenary/cluster` when it was last seen to name our cluster. */
   clusterVersion: number
   registered: boolean
@@ -84,10 +87,12 @@ export class Membership {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
   }
 
-  #beginLife({ client, openedAtMs, clusterVersion }: FoundTree, incarnation: Incarnation): void {
+  #beginLife({ client, openedAtMs, askedMs, clusterVersion }: FoundTree, incarnation: Incarnation): void {
     const life: Life = {
       client,
       incarnation,
+      askedMs,
+      isOutside: new Map(),
       clusterVersion,
       registered: false,
       renewals: null,
@@ -119,9 +124,25 @@ export class Membership {
     this.#inBackground(life.registered ? this.#renew(life) : this.#register(life))
     // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
     life.reports.repeatAll()
-    life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () =>
-      this.#inBackground(this.#renew(life)),
-    )
+    life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () => {
+      if (this.#wantsNewSession(life)) this.#giveUp(life, 'the cluster has another session timeout now')
+      else this.#inBackground(this.#renew(life))
+    })
+  }
+
+  /**
+   * Whether to take up a changed session timeout. That takes a new session (ARCHITECTURE §5), and so a new
+   * life, which only costs nothing while the server is in no chain. Before there are chains, it waits: a
+   * chain whose first members all end their lives at once would wait for an operator.
+   */
+  #wantsNewSession({ askedMs, isOutside }: Life): boolean {
+    return askedMs !== this.#ownTree.wantedMs && isOutside.size > 0 && [...isOutside.values()].every(Boolean)
+  }
+
+  /** Ends a life whose session still lives. The lease ends first. */
+  #giveUp(life: Life, why: string): void {
+    this.#onExpired(life, why)
+    this.#inBackground(this.#delegationsEnd().then(() => life.client.close()))
   }
 
   /** Runs work that nobody waits for. It handles the errors that it expects; any other one is a bug. */
@@ -339,8 +360,7 @@ export class Membership {
     const owner = options?.clusterId ?? null
     if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
     if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
-    this.#onExpired(life, 'the coordinators no longer serve this cluster')
-    this.#inBackground(this.#delegationsEnd().then(() => life.client.close()))
+    this.#giveUp(life, 'the coordinators no longer serve this cluster')
   }
 
   /** Keeps the options of the cluster, which an operator may have changed. */
@@ -385,9 +405,9 @@ export class Membership {
   }
 
   #watchChain(life: Life, chain: ChainId): void {
+    if (life.isOutside.has(chain)) return
+    life.isOutside.set(chain, false)
     const path = chainPath(chain)
-    if (life.watched.has(path)) return
-    life.watched.add(path)
     life.client.watchData(path, (znode) => {
       if (znode === null || !this.#isCurrent(life)) return
       const json = decoder.decode(znode.data)
@@ -395,6 +415,8 @@ export class Membership {
       if (config === null) return this.#complain(path, 'holds no configuration of that chain')
       if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
         return this.#complain(path, 'holds a configuration of another cluster')
+      const isInside = [...config.members, config.joining].some((one) => one?.server === this.#server.id)
+      life.isOutside.set(chain, !isInside)
       this.#inBackground(
         this.#server
           .learnConfig(config, reasonFromJson(json))

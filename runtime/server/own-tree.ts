@@ -22,6 +22,8 @@ export interface FoundTree {
   readonly client: CoordinatorClient
   /** A time before the session was asked for. */
   readonly openedAtMs: number
+  /** The timeout that the session has asked for. The coordinators may have granted another one. */
+  readonly askedMs: number
   /** Version of `/catenary/cluster` when this session read it. */
   readonly clusterVersion: number
 }
@@ -40,15 +42,20 @@ export class OwnTree {
     this.#options = options
   }
 
+  /** The timeout that a session would ask for now. */
+  get wantedMs(): number {
+    const { sessionTimeoutMs, memory } = this.#options
+    return sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
+  }
+
   /** Tries until it succeeds. @returns null once `stop` was called. */
   async find(): Promise<FoundTree | null> {
-    const { server, coordinators, clusterId, ports, memory } = this.#options
+    const { server, coordinators, clusterId, ports } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
       const openedAtMs = server.clock.nowMs()
-      const sessionTimeoutMs =
-        this.#options.sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
+      const askedMs = this.wantedMs
       // Each try has a session of its own, which begins at another address.
-      const client = ports.openSession({ servers: coordinators, sessionTimeoutMs })
+      const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
       this.#client = client
       const znode = await this.#readCluster(client)
       if (this.#stopped) return null
@@ -57,7 +64,7 @@ export class OwnTree {
         this.#client = null
         this.#complaint = ''
         server.meetCluster(null)
-        return { client, openedAtMs, clusterVersion: znode.stat.version }
+        return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version }
       }
       if (owner !== null && owner !== clusterId) this.#onOtherCluster(owner)
       await client.close()

@@ -235,7 +235,9 @@ describe('settings', () => {
     ]
     const now = tree([member('n1'), member('n2')], servers)
     expect(notYetDurable(now)).toBe('n2 has memory, not sync yet')
-    expect(settingsText(now)).toMatch(/session-timeout .*2000 ms .*n2 has 5000, until its next start/)
+    expect(settingsText(now)).toMatch(
+      /session-timeout .*2000 ms .*n2 has 5000, until it is drained or restarted/,
+    )
     expect(notYetDurable(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 

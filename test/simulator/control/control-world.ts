@@ -1,5 +1,5 @@
 import { type ChainConfig, configFromJson } from '../../../protocol/chain-config.ts'
-import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
+import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import type { MembershipServer } from '../../../runtime/server/membership-ports.ts'
 import type { SimPlace } from '../../../sim/control/session-platform.ts'
@@ -45,8 +45,10 @@ export class ControlWorld extends Ensemble {
     return started
   }
 
-  startServer(name: string): PretendServer {
+  /** @param sessionTimeoutMs - null: the server follows the options of the cluster. */
+  startServer(name: string, sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS): PretendServer {
     const server = new PretendServer({ process: this.addProcess(name), network: this.network }, this.members)
+    server.sessionTimeoutMs = sessionTimeoutMs
     server.start()
     return server
   }
@@ -84,6 +86,9 @@ export class PretendServer implements MembershipServer {
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
   lostSessions = 0
+  sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS
+  /** The options of the cluster, as the server remembers them. */
+  options: ClusterOptions = CLUSTER
   otherCluster: string | null = null
   /** Servers whose addresses it has learnt. */
   readonly known = new Set<string>()
@@ -109,7 +114,8 @@ export class PretendServer implements MembershipServer {
         server: this,
         clusterId: CLUSTER.clusterId,
         coordinators: this.#coordinators,
-        sessionTimeoutMs: SESSION_TIMEOUT_MS,
+        sessionTimeoutMs: this.sessionTimeoutMs,
+        memory: this,
         touchLagMs: 0,
         registration: { server: id, host: id, port: 1, httpPort: 0, zone: id, dataId: id },
         nextIncarnation: () => asIncarnation(this.incarnation + 1),
@@ -128,6 +134,10 @@ export class PretendServer implements MembershipServer {
 
   dropLease(): void {
     this.leaseUntilMs = 0
+  }
+
+  learnOptions(options: ClusterOptions): void {
+    this.options = options
   }
 
   meetCluster(other: string | null): void {
