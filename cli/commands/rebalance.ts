@@ -26,7 +26,7 @@ export const rebalanceCommand = command({
     },
     auto: {
       choices: ['on', 'off'] as const,
-      describe: 'Let the manager move members by itself whenever that evens out zones, members or bytes',
+      describe: 'Let the manager move members by itself whenever a spare server can join first',
     },
     wait: flag('Wait until everything is moved'),
     ...ensembleOptions,
@@ -39,8 +39,9 @@ export const rebalanceCommand = command({
     '$0 rebalance --auto on': 'members move to new servers by themselves from now on',
   },
   epilogue: [
-    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves. To move a head, that head leaves its chain and joins',
-    'again at the tail: for a moment, the chain has one member less. With --auto on the manager never does that; it does so only for this command.',
+    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves. To move a head, a spare server joins the chain,',
+    'the head leaves and joins again at the tail, and the spare leaves. Without a spare, the chain has one member less for a moment, and --plan says so.',
+    'With --auto on the manager never makes such a move; it does so only for this command.',
   ].join(' '),
   handler: async (args) => {
     const { by, plan, auto, wait } = args

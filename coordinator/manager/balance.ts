@@ -9,7 +9,7 @@
 import { type ChainConfig, headOf, type Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { Load, sparesFor, strainOf } from './placement.ts'
+import { chooseStandIn, Load, sparesFor, strainOf } from './placement.ts'
 import {
   type ChainView,
   compareKeys,
@@ -26,13 +26,12 @@ export interface Move {
   /** The server that joins the chain before the other one leaves; null: the head leaves, and joins again. */
   readonly joins: ServerId | null
   readonly leaves: ServerId
+  /** Set if `joins` only stands in, while members leave and join again until this one is the head. */
+  readonly head?: ServerId
   readonly reason: string
 }
 
-interface Candidate {
-  readonly config: ChainConfig
-  readonly joins: ServerId | null
-  readonly leaves: ServerId
+interface Candidate extends Omit<Move, 'reason'> {
   /** The change of the strain, and then the effort. Less is better. */
   readonly rank: readonly number[]
 }
@@ -45,8 +44,8 @@ export const isBalancing = ({ options, orders }: ManagerView): boolean =>
  * Returns the best next move; null if none is worth it.
  *
  * The manager makes one move at a time, and only while all chains are well. By itself it only makes moves
- * in which a server joins before another one leaves. Heads alone are not worth a copy of all data: they
- * move when an operator orders it, because a chain lacks a member for a moment then.
+ * in which a server joins before another one leaves. Without a spare server, a head only moves when an
+ * operator orders it, because the chain lacks a member for a moment then.
  */
 export function nextMove(view: ManagerView, state: PlannerState, load: Load): Move | null {
   let best: Candidate | null = null
@@ -58,7 +57,7 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = [
       ...replacements(view, state, load, config, better),
-      ...(view.orders.balance ? turns(config, better) : []),
+      ...turns(view, config, chooseStandIn({ view, state, load, config })?.server ?? null, better),
     ]
     load.add(config)
     for (const candidate of candidates)
@@ -91,31 +90,34 @@ function replacements(
     for (const leaves of servers) {
       const gain = better([...servers.filter((server) => server !== leaves), joins])
       if (compareKeys(gain.slice(0, 3), [0, 0, 0]) < 0)
-        candidates.push({ config, joins, leaves, rank: [...gain, servers.length] })
+        candidates.push({ chain: config.chain, joins, leaves, rank: [...gain, servers.length] })
     }
   }
   return candidates
 }
 
-/** Members that must serve for a head to leave and join again: while it is away, one of them may die. */
+/** Members that must serve for a head to leave without a stand-in: while it is away, one of them may die. */
 const TURNING_MIN = 3
 
 /**
  * The head leaves and joins again at the tail, perhaps several in turn, until the right member is the head.
  */
-function turns(config: ChainConfig, better: Better): Candidate[] {
+function turns(
+  view: ManagerView,
+  config: ChainConfig,
+  standIn: ServerId | null,
+  better: Better,
+): Candidate[] {
   const servers = serversOf(config)
   const leaves = headOf(config)?.server
-  if (leaves === undefined || servers.length < TURNING_MIN) return []
-  return servers.slice(1).flatMap((_, i) => {
+  const mayTurn = standIn !== null || (view.orders.balance && servers.length >= TURNING_MIN)
+  if (leaves === undefined || !mayTurn) return []
+  return servers.slice(1).flatMap((head, i) => {
     const steps = i + 1
     const gain = better([...servers.slice(steps), ...servers.slice(0, steps)])
-    const isGain =
-      compareKeys(
-        gain,
-        gain.map(() => 0),
-      ) < 0
-    return isGain ? [{ config, joins: null, leaves, rank: [...gain, steps] }] : []
+    if ((gain.find((change) => change !== 0) ?? 0) >= 0) return []
+    const move = { chain: config.chain, joins: standIn, leaves, rank: [...gain, steps] }
+    return [standIn === null ? move : { ...move, head }]
   })
 }
 
@@ -130,13 +132,16 @@ const GAINS = [
   'then tails are spread more evenly over the servers',
 ]
 
-function describeMove({ config: { chain }, joins, leaves, rank }: Candidate): Move {
+function describeMove({ rank, ...move }: Candidate): Move {
+  const { chain, joins, leaves, head } = move
   const why = GAINS[rank.findIndex((change) => change < 0)]
   const what =
     joins === null
-      ? `${leaves} leaves ${chain} and joins again at its tail`
-      : `${joins} joins ${chain}, and ${leaves} leaves it`
-  return { chain, joins, leaves, reason: `${what}: ${why}` }
+      ? `${leaves} leaves ${chain} and joins again at its tail; no server is spare, so one member less serves meanwhile`
+      : head === undefined
+        ? `${joins} joins ${chain}, and ${leaves} leaves it`
+        : `${head} becomes the head of ${chain}, while ${joins} stands in for those that leave and join again`
+  return { ...move, reason: `${what}: ${why}` }
 }
 
 /** Whether nothing is under way in a chain, not even a move of slots, so that a member may be moved. */
@@ -162,8 +167,11 @@ export function allMoves(view: ManagerView): Move[] {
   }
 }
 
-function afterMove(config: ChainConfig, { joins, leaves }: Move): ChainConfig {
-  const others = config.members.filter(({ server }) => server !== leaves)
+function afterMove(config: ChainConfig, { joins, leaves, head }: Move): ChainConfig {
+  const { members } = config
+  const steps = members.findIndex(({ server }) => server === head)
+  if (steps > 0) return { ...config, members: [...members.slice(steps), ...members.slice(0, steps)] }
+  const others = members.filter(({ server }) => server !== leaves)
   const last: Member = {
     ...{ server: joins ?? leaves, incarnation: asIncarnation(0) },
     ...{ serving: true, leaving: false },

@@ -52,6 +52,11 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
+export const join = ({ server, incarnation }: Joiner, reason: string): Change => ({
+  step: 'join',
+  joining: { server, incarnation },
+  reason,
+})
 export const someoneLeaves = ({ config }: ChainCase) => config.members.some(({ leaving }) => leaving)
 
 export const searchOf = (chain: ChainCase): SpareSearch => ({

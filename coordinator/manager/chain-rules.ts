@@ -3,6 +3,7 @@ import { asMillis } from '../../protocol/ids.ts'
 import {
   type ChainCase,
   type Change,
+  join,
   leave,
   othersServing,
   searchOf,
@@ -16,7 +17,7 @@ import {
 import { comeBack } from './last-member.ts'
 import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
-import { moveHead, releaseSurplus, takesPlace } from './shape-rules.ts'
+import { moveHead, releaseSurplus, takesPlace, turnChain } from './shape-rules.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
 type Rule = (chain: ChainCase) => Change | null
@@ -36,6 +37,7 @@ const RULES: readonly Rule[] = [
   demoteSuspect,
   addJoiner,
   drainMember,
+  turnChain,
   releaseSurplus,
   moveHead,
 ]
@@ -232,11 +234,10 @@ function addJoiner(chain: ChainCase): Change | null {
     return null
   }
   load.addJoin(spare.server)
-  return {
-    step: 'join',
-    joining: { server: spare.server, incarnation: spare.incarnation },
-    reason: `${config.chain} is ${missing} short of ${wanted} members: ${spare.server} joins at its tail`,
-  }
+  return join(
+    spare,
+    `${config.chain} is ${missing} short of ${wanted} members: ${spare.server} joins at its tail`,
+  )
 }
 
 /**

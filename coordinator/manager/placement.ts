@@ -176,7 +176,8 @@ export function strainOf(
 
 /**
  * The one of these members that its chain can best do without: the others use most zones, and the load of the
- * servers is most even. If several are equal, the last one goes, so that the head stays.
+ * servers is most even. If several are equal, the last one goes, so that the head stays. A member that an
+ * operator wants as the head stays in any case.
  */
 export function leastNeeded(
   { view, load, config }: Pick<SpareSearch, 'view' | 'load' | 'config'>,
@@ -185,7 +186,8 @@ export function leastNeeded(
   load.remove(config)
   const ranked = members.map((member, i) => {
     const others = members.filter((other) => other !== member).map(({ server }) => server)
-    return { member, rank: [...strainOf(view, load, config.chain, others), -i] }
+    const isOrdered = view.orders.heads.get(config.chain) === member.server
+    return { member, rank: [Number(isOrdered), ...strainOf(view, load, config.chain, others), -i] }
   })
   load.add(config)
   return ranked.reduce((best, one) => (compareKeys(one.rank, best.rank) < 0 ? one : best)).member
@@ -266,3 +268,9 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const roomy = sparesFor(search).filter(({ server }) => load.joins(server) < state.limits.joinsPerServerMax)
   return roomy.sort((a, b) => compareKeys(rank(a), rank(b)))[0] ?? null
 }
+
+/**
+ * The spare that serves a chain while its head leaves and joins again. The zone of the head counts as unused.
+ */
+export const chooseStandIn = (search: Omit<SpareSearch, 'staying'>): ServerRegistration | null =>
+  chooseSpare({ ...search, staying: search.config.members.slice(1) })

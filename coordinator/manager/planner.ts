@@ -9,7 +9,7 @@ import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { checkProposal } from './assertions.ts'
 import { isBalancing, isSettled, nextMove } from './balance.ts'
-import type { ChainCase, Change } from './chain-case.ts'
+import { type ChainCase, type Change, join } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
 import { observe } from './memory.ts'
 import {
@@ -96,10 +96,10 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
   const { config, dataVersion } = view.chains.get(move.chain) ?? {}
   const joiner = move.joins === null ? null : view.servers.get(move.joins)
   if (!config || dataVersion === undefined || joiner === undefined) return
-  const { reason } = move
+  const { head, reason } = move
   if (joiner !== null) {
-    const { server, incarnation } = joiner
-    propose(view, draft, { config, dataVersion }, { step: 'join', joining: { server, incarnation }, reason })
+    if (head !== undefined) state.turns.set(move.chain, { head, standIn: joiner.server })
+    propose(view, draft, { config, dataVersion }, join(joiner, reason))
     return
   }
   state.releases.set(move.chain, move.leaves)

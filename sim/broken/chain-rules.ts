@@ -207,9 +207,9 @@ export const CHAIN_RULES = {
     rule: 'a member becomes the head when those before it have left, never by changing places with them',
     source: {
       file: 'coordinator/manager/shape-rules.ts',
-      find: '  return leave(chain, head, `makes room',
+      find: '  return release(chain, head, `makes room',
       replace:
-        "  return { step: 'leave', members: [...config.members.slice(1), head], reason: '' }\n  return leave(chain, head, `makes room",
+        "  return { step: 'leave', members: [...chain.config.members.slice(1), head], reason: '' }\n  return release(chain, head, `makes room",
       noticed: { by: 10, within: 40 },
       faults: 'reshape',
     },

@@ -270,6 +270,31 @@ describe('rebalance', () => {
     const short = planText(tree([member('n1')], servers.slice(0, 1)))
     expect(short).toMatch(/^nothing is moved before all chains are well: c0: n1 \(2 are wanted\)/)
   })
+
+  test('says whether a spare stands in while a head moves', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+    const planOf = (...chains: string[][]) => {
+      const { options, ...rest } = tree([], servers)
+      return planText({
+        ...rest,
+        options: { ...options, chainCount: chains.length, replicationFactor: chains[0]?.length ?? 0 },
+        chains: chains.map((names, i) => {
+          const [chain, members] = [asChainId(`c${i}`), names.map((name) => member(name))]
+          return {
+            chain,
+            dataVersion: 1,
+            config: { chain, epoch: asEpoch(1), members, joining: null, slots: [] },
+          }
+        }),
+      })
+    }
+    expect(planOf(['n1', 'n2'], ['n1', 'n3'], ['n2', 'n3'])).toBe(
+      '1. n3 becomes the head of c1, while n2 stands in for those that leave and join again: then heads are spread more evenly over the servers',
+    )
+    expect(planOf(['n1', 'n2', 'n3'], ['n1', 'n2', 'n3'])).toMatch(
+      /no server is spare, so one member less serves/,
+    )
+  })
 })
 
 describe('reset', () => {

@@ -1,4 +1,6 @@
+import { Load, sparesFor } from '../../../coordinator/manager/placement.ts'
 import { whyNotHead } from '../../../coordinator/manager/shape-rules.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../../protocol/cluster.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
@@ -7,6 +9,7 @@ import { membersText } from '../../cluster-status.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
+import { managerView } from '../../manager-view.ts'
 import { flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
@@ -25,8 +28,9 @@ export const moveHeadCommand = command({
     '$0 chain move-head c0 --to n2': 'after a rolling upgrade one server may be the head of every chain',
   },
   epilogue: [
-    'The members before the new head leave the chain one at a time, and join again at the tail. Meanwhile one member less serves, so the chain needs three.',
-    'Writes stop for a moment at each step. The manager does it, also if this command ends.',
+    'The members before the new head leave the chain one at a time, and join again at the tail. A spare server joins first, and leaves afterwards.',
+    'Without a spare, one member less serves meanwhile, so the chain needs three.',
+    'Writes stop for a moment at each step. The manager does it, also if this command ends. With rebalance --auto on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, wait } = args
@@ -37,8 +41,12 @@ export const moveHeadCommand = command({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-      const refusal = whyNotHead(config, asServerId(to))
+      const view = managerView(tree)
+      const search = { view, state: newPlannerState(), load: Load.of(view), config, staying: config.members }
+      const hasSpare = sparesFor(search).length > 0
+      const refusal = whyNotHead(config, asServerId(to), hasSpare)
       if (refusal !== null) throw new Error(refusal)
+      if (!hasSpare) say(`no server is spare, so one member less serves ${chain} meanwhile`)
       await client.ensurePath(PATHS.orders)
       await writeOrder(client, headOrderPath(chain), to)
       if (!wait) return say(`${to} is to be the head of ${chain}`)

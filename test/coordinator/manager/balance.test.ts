@@ -68,8 +68,9 @@ function balance(world: World, servingMin: number): string[] {
       const serving = servingMembers(config).filter(({ leaving }) => !leaving).length
       expect(serving, JSON.stringify(config)).toBeGreaterThanOrEqual(servingMin)
     }
-    quiet = coming.length === 0 && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
-    if (coming.length > 0 || layoutOf(world) === layouts.at(-1)) continue
+    const isMoving = coming.length > 0 || world.managers.some(({ state }) => state.turns.size > 0)
+    quiet = !isMoving && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
+    if (isMoving || layoutOf(world) === layouts.at(-1)) continue
     expect(sharedZones(world), 'zones').toBeLessThanOrEqual(zones)
     zones = sharedZones(world)
     layouts.push(layoutOf(world))
@@ -95,7 +96,8 @@ test('moves end, never go back, never break zones, and never leave a chain with 
       const byItself = balance(world, wanted)
       world.autoBalance = false
       world.balance = true
-      const byOrder = balance(world, Math.min(wanted, Math.max(2, wanted - 1)))
+      const hasSpare = world.servers.length > wanted
+      const byOrder = balance(world, hasSpare ? wanted : Math.min(wanted, Math.max(2, wanted - 1)))
       expect(world.balance, 'the order has ended').toBe(false)
       for (const layouts of [byItself, byOrder]) expect(new Set(layouts).size).toBe(layouts.length)
       moved += byItself.length + byOrder.length - 2
@@ -106,7 +108,7 @@ test('moves end, never go back, never break zones, and never leave a chain with 
   expect(moved).toBeGreaterThan(SEEDS)
 })
 
-test('new servers get their share, and after a rolling upgrade heads are spread again', () => {
+test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a rolling upgrade', (how) => {
   const world = new World({ seed: 7, serverCount: 6, chainCount: 4, replicationFactor: 3 })
   for (const server of world.servers.slice(0, 3)) world.register(server)
   rounds(world, 60)
@@ -123,9 +125,26 @@ test('new servers get their share, and after a rolling upgrade heads are spread 
     rounds(world, 60)
   }
   expect(gap(world, ({ members }) => [members[0]?.server])).toBeGreaterThan(1)
+  world[how] = true
+  balance(world, 3)
+  expect(gap(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
+})
+
+test('without a spare, heads only move by order', () => {
+  const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
+  for (const server of world.servers) world.register(server)
+  rounds(world, 60)
+  for (const server of world.servers) {
+    world.crash(server)
+    world.expire(server)
+    world.register(server)
+    rounds(world, 60)
+  }
+  world.autoBalance = true
+  expect(balance(world, 3)).toEqual(['n1>n2>n3 n1>n2>n3 n1>n2>n3'])
   world.balance = true
   balance(world, 2)
-  expect(gap(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
+  expect(gap(world, ({ members }) => [members[0]?.server])).toBe(0)
 })
 
 test.each([
