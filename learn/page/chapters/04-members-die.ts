@@ -54,10 +54,13 @@ const dies = (
     ],
   })
 
-/** n1 has the write, and nobody else yet: the next link is slow. */
-const HEAD = [slowLink(900, 'n1', 'n2', 50), crash(1150, 'n1')]
+/**
+ * n1 has the write, and nobody else yet. A message may outlive its sender, so the next link is slow enough
+ * for the epoch to change first.
+ */
+const HEAD = [slowLink(900, 'n1', 'n2', 500), crash(1150, 'n1')]
 /** n1 and n2 have it. */
-const MIDDLE = [slowLink(900, 'n2', 'n3', 50), crash(1150, 'n2')]
+const MIDDLE = [slowLink(900, 'n2', 'n3', 500), crash(1150, 'n2')]
 /** n3 has committed it and shown it to a reader; its acknowledgement is slow, and dies with it. */
 const TAIL = [slowLink(900, 'n3', 'n2', 300), get(1100, 'client-2', 'x', 'n3'), crash(1250, 'n3')]
 
