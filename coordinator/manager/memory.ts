@@ -34,7 +34,7 @@ function observeMissing(view: ManagerView, { missingSinceMs }: PlannerState, con
   else if (!missingSinceMs.has(config.chain)) missingSinceMs.set(config.chain, view.nowMs)
 }
 
-/** A turn ends when its stand-in or its new head leaves, or when nobody wants it any more. */
+/** A turn ends when its stand-in or its new head leaves, or when it is no longer wanted. */
 function observeTurn(view: ManagerView, { turns }: PlannerState, config: ChainConfig): void {
   const turn = turns.get(config.chain)
   if (turn === undefined) return
