@@ -19,7 +19,7 @@ const PAGE_BYTES = 4096
  * the file would leave the old map in place, and the resident size would count the same pages again.
  */
 const MAP_BYTES = 64 * 1024 ** 3
-/** So many keys are encoded in one turn, which takes about a millisecond. */
+/** One turn encodes this many keys, which takes about a millisecond. */
 const KEYS_PER_TURN = 1024
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
