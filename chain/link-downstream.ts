@@ -126,7 +126,7 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
  */
 export function pumpDownstream(replica: Replica, out: Outbox): void {
   const { downstream, log, limits } = replica
-  if (downstream === null || replica.config === null) return
+  if (downstream === null || replica.config === null || gathers(replica, downstream)) return
   if (downstream.sent < log.base.seq) {
     // The successor was slow for so long that its next entry is no longer kept, so it starts again.
     out.note(
@@ -161,7 +161,19 @@ export function pumpDownstream(replica: Replica, out: Outbox): void {
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, [], out)
   }
+  if (downstream.snapshot !== null && downstream.sent === log.last)
+    downstream.snapshot.gathersUntil = asMillis(downstream.sentAt + GATHER_MS)
 }
+
+const GATHER_MS = 25
+
+/**
+ * Whether entries wait, so that more of them leave together. No write waits for a joiner that still copies,
+ * and each message costs both servers a turn, and the joiner a sync of its log. If the joiner lags, or no
+ * clients are here to profit, nothing is gathered.
+ */
+const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
+  snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)
 
 /**
  * A joiner may lack many entries, and nobody waits for it. So it gets them in small parts, between which this

@@ -28,6 +28,7 @@ export function beginOutgoing(replica: Replica): OutgoingSnapshot {
     unconfirmed: [],
     isBusy: false,
     pausedUntil: asMillis(0),
+    gathersUntil: asMillis(0),
   }
 }
 
@@ -116,8 +117,11 @@ interface Page {
   readonly isLast: boolean
 }
 
-function nextPage(store: CleanStore, { sent: from, isBusy }: OutgoingSnapshot, bytesMax: number): Page {
+function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: number): Page {
+  const from = snapshot.sent
   if (from.keysDone) return sessionsPage(store, from, bytesMax)
+  // Only the first confirmed page shows whether clients use this replica.
+  const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
   const { items, more } = scanBounded(store, {
     prefix: asKey(''),
     after: from.key,

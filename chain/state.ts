@@ -88,6 +88,8 @@ export interface OutgoingSnapshot {
   isBusy: boolean
   /** The next page is not sent before this time, which belongs to the clients. */
   pausedUntil: Millis
+  /** During such a pause, new entries are gathered until this time. */
+  gathersUntil: Millis
 }
 
 export interface SentPage {

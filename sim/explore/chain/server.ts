@@ -152,6 +152,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       nowMs: 'skip',
       wallMs: 'skip',
       leaseUntil: (until) => nowMs < Number(until),
+      pausedUntil: (until) => Math.max(0, Number(until) - nowMs),
+      gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: ageAtTick(retryMs),
       // Unlike the question to the tail, the one for slots is looked at in every turn.
