@@ -132,13 +132,13 @@ export function passesFence(
 }
 
 /**
- * Repeats at once what a neighbour has dropped at its fence. A move of slots changes the epoch of links that
- * stay, so no handshake makes up for that, and clients would wait for the next heartbeat or retry.
+ * Repeats at once what a neighbour has dropped at its fence. Most links stay when the epoch changes, so no
+ * handshake makes up for that, and clients would wait for the next heartbeat or retry.
  */
 function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMessage, out: Outbox): void {
   if (type !== 'config' && type !== 'config-request') return
   const { config, upstream, downstream } = replica
-  if (config === null || !hasMoves(config) || epoch !== config.epoch) return
+  if (config === null || epoch !== config.epoch) return
   // This replica may have dropped something, too. A request in the sender's own epoch tells it so.
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
   // An empty append shows the gap.

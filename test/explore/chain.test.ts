@@ -16,7 +16,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     { writes: 1, reads: 1, lapses: 1 },
     15_000,
   ],
-  ['a join', { joins: 1 }, 10_000],
+  ['a join', { joins: 1 }, 2_000],
   ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
   [
     'a crash and a cut, which may leave no member with a session',
