@@ -101,6 +101,8 @@ type Until = 'time passes' | 'something changes'
 interface Term {
   /** The znode that holds the office, or why the election failed; null: this manager is no candidate. */
   candidacy: HeldZnode | CoordinatorError | 'waiting' | null
+  /** Whether an election has failed, which may have left a znode of this session in the line. */
+  hasFailedElection: boolean
   readonly mirror: TreeMirror
   /** The cluster's options, as this session has last seen them. */
   cluster: FoundCluster | null
@@ -251,12 +253,13 @@ export class ManagerLoop implements Manager {
     if (candidacy === 'waiting') return false
     if (isCoordinatorError(candidacy)) {
       term.candidacy = null
+      term.hasFailedElection = true
       throw candidacy
     }
     if (candidacy?.signal.aborted === false) return true
     term.candidacy = 'waiting'
     // The znode of a lost office may still exist, and would block every later candidate.
-    const next = candidacy === null ? this.#standForElection() : candidacy.release().then(() => null)
+    const next = candidacy === null ? this.#standForElection(term) : candidacy.release().then(() => null)
     const onEnd = (outcome: Term['candidacy']) => {
       term.candidacy = outcome
       this.#pace.wakeUp()
@@ -266,11 +269,22 @@ export class ManagerLoop implements Manager {
   }
 
   /** The manager keeps its office while it is cut off, because it acts only by writes of this session. */
-  async #standForElection(): Promise<HeldZnode> {
+  async #standForElection(term: Term): Promise<HeldZnode> {
+    if (term.hasFailedElection) await this.#leaveLine()
     const options = { data: this.#options.name, keepWhileCutOff: true }
     const held = await becomeLeader(this.#client, PATHS.manager, options)
     held.signal.addEventListener('abort', this.#pace.wakeUp)
     return held
+  }
+
+  /** Deletes this session's candidates. The recipe cannot do that while an access list keeps it out. */
+  async #leaveLine(): Promise<void> {
+    const client = this.#client
+    if ((await client.exists(PATHS.manager)) === null) return
+    for (const name of await client.getChildren(PATHS.manager)) {
+      const path = `${PATHS.manager}/${name}`
+      if ((await client.exists(path))?.ephemeralOwner === client.session.sessionId) await client.delete(path)
+    }
   }
 
   /** Runs once a term: closes the znodes that were open before there was a secret. */
@@ -308,7 +322,7 @@ export class ManagerLoop implements Manager {
   #newTerm(): Term {
     const mirror = new TreeMirror(this.#client, this.#pace.wakeUp)
     return {
-      ...{ candidacy: null, mirror, cluster: null, isClusterStale: true },
+      ...{ candidacy: null, hasFailedElection: false, mirror, cluster: null, isClusterStale: true },
       ...{ isTreeClosed: false, notes: null, office: null },
     }
   }

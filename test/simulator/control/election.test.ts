@@ -88,3 +88,22 @@ test.each([
   expect(leading(first)).toEqual([true])
   expect(world.bugs).toEqual([])
 })
+
+test('a waiting manager that an access list has kept out for a while does not block itself', async () => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  const operator = visitor(world, 'operator')
+  await world.seconds(2)
+  const second = world.startManager('manager-2')
+  const allow = (perms: number) =>
+    operator((client) => client.setAcl(PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]))
+  const [ADMIN_ONLY, ALL] = [16, 31]
+  await world.seconds(1)
+  await allow(ADMIN_ONLY)
+  first.process.crash()
+  await world.seconds(5)
+  expect(leading(second)).toEqual([false])
+  await allow(ALL)
+  await world.seconds(5)
+  expect(leading(second)).toEqual([true])
+})
