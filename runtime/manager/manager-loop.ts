@@ -5,8 +5,6 @@
  */
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { becomeLeader } from '../../client/recipes/election.ts'
-import type { HeldZnode } from '../../client/recipes/held-znode.ts'
 import type { PlannerLimits } from '../../coordinator/manager/limits.ts'
 import { plan } from '../../coordinator/manager/planner.ts'
 import { isAtRest } from '../../coordinator/manager/rest.ts'
@@ -32,6 +30,7 @@ import {
   TREE,
 } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
+import { Candidacy } from './candidacy.ts'
 import { closeTree } from './close-tree.ts'
 import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
 import { Pace } from './pace.ts'
@@ -99,10 +98,7 @@ type Until = 'time passes' | 'something changes'
 
 /** State that belongs to one session, and ends with it. */
 interface Term {
-  /** The znode that holds the office, or why the election failed; null: this manager is no candidate. */
-  candidacy: HeldZnode | CoordinatorError | 'waiting' | null
-  /** Whether an election has failed, which may have left a znode of this session in the line. */
-  hasFailedElection: boolean
+  readonly candidacy: Candidacy
   readonly mirror: TreeMirror
   /** The cluster's options, as this session has last seen them. */
   cluster: FoundCluster | null
@@ -228,7 +224,7 @@ export class ManagerLoop implements Manager {
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
     if (!cluster) return 'time passes'
     if (term !== this.#term) return 'time passes'
-    if (!this.#leads(term)) {
+    if (!term.candidacy.leads()) {
       if (term.office) this.#log.warn('another candidate leads: no longer the manager')
       term.office = null
       term.notes = null
@@ -245,46 +241,6 @@ export class ManagerLoop implements Manager {
     }
     await this.#closeTree(term)
     return await this.#planAndWrite(term, term.office, cluster)
-  }
-
-  /** Whether this manager leads. It waits for its turn in the background, and so follows the options. */
-  #leads(term: Term): boolean {
-    const { candidacy } = term
-    if (candidacy === 'waiting') return false
-    if (isCoordinatorError(candidacy)) {
-      term.candidacy = null
-      term.hasFailedElection = true
-      throw candidacy
-    }
-    if (candidacy?.signal.aborted === false) return true
-    term.candidacy = 'waiting'
-    // The znode of a lost office may still exist, and would block every later candidate.
-    const next = candidacy === null ? this.#standForElection(term) : candidacy.release().then(() => null)
-    const onEnd = (outcome: Term['candidacy']) => {
-      term.candidacy = outcome
-      this.#pace.wakeUp()
-    }
-    next.then(onEnd, (error) => (isCoordinatorError(error) ? onEnd(error) : this.#ports.onBug(error)))
-    return false
-  }
-
-  /** The manager keeps its office while it is cut off, because it acts only by writes of this session. */
-  async #standForElection(term: Term): Promise<HeldZnode> {
-    if (term.hasFailedElection) await this.#leaveLine()
-    const options = { data: this.#options.name, keepWhileCutOff: true }
-    const held = await becomeLeader(this.#client, PATHS.manager, options)
-    held.signal.addEventListener('abort', this.#pace.wakeUp)
-    return held
-  }
-
-  /** Deletes this session's candidates. The recipe cannot do that while an access list keeps it out. */
-  async #leaveLine(): Promise<void> {
-    const client = this.#client
-    if ((await client.exists(PATHS.manager)) === null) return
-    for (const name of await client.getChildren(PATHS.manager)) {
-      const path = `${PATHS.manager}/${name}`
-      if ((await client.exists(path))?.ephemeralOwner === client.session.sessionId) await client.delete(path)
-    }
   }
 
   /** Runs once a term: closes the znodes that were open before there was a secret. */
@@ -320,9 +276,11 @@ export class ManagerLoop implements Manager {
   }
 
   #newTerm(): Term {
-    const mirror = new TreeMirror(this.#client, this.#pace.wakeUp)
+    const [client, onChange] = [this.#client, this.#pace.wakeUp]
+    const mirror = new TreeMirror(client, onChange)
+    const candidacy = new Candidacy({ client, name: this.#options.name, onChange, onBug: this.#ports.onBug })
     return {
-      ...{ candidacy: null, hasFailedElection: false, mirror, cluster: null, isClusterStale: true },
+      ...{ candidacy, mirror, cluster: null, isClusterStale: true },
       ...{ isTreeClosed: false, notes: null, office: null },
     }
   }
