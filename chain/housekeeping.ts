@@ -8,6 +8,7 @@ import { giveUpParked } from './parked.ts'
 import { repeatQuestion } from './read-path.ts'
 import { sessionIdleMsOf } from './session-places.ts'
 import { ownKeys } from './slot-owner.ts'
+import { sendSlotsQuery } from './slot-reads.ts'
 import { sweepSlots } from './slot-target.ts'
 import { isHead, type Replica, targetOf } from './state.ts'
 import { forgetUnread } from './unread.ts'
@@ -26,6 +27,7 @@ export function onTick(replica: Replica, out: Outbox): void {
   forgetUnread(replica)
   suspectNeighbours(replica)
   giveUpParked(replica, out)
+  sendSlotsQuery(replica, out)
   sweepSlots(replica, out)
   if (isHead(replica) && replica.serving) lapse(replica, out)
 }

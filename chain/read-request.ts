@@ -40,8 +40,8 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
       `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
     )
   }
-  const waiting =
-    replica.waitingReads.length + replica.behindReads.length + (replica.question?.reads.length ?? 0)
+  const { waitingReads, behindReads, question, parked } = replica
+  const waiting = waitingReads.length + behindReads.length + (question?.reads.length ?? 0) + parked.length
   if (waiting >= limits.waitingReadsMax) {
     return failure(
       'OVERLOADED',

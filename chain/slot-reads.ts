@@ -18,10 +18,18 @@ type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
 
 /** Sends one query for the reads of this turn. Its answer also counts for all reads that came before. */
-export function askIfUnwritten({ config, slots, parked }: Replica, out: Outbox): void {
-  if (config?.moving === undefined || !parked.some(({ query = 0 }) => query > slots.queries)) return
+export function askIfUnwritten(replica: Replica, out: Outbox): void {
+  const { slots, parked } = replica
+  if (!parked.some(({ query = 0 }) => query > slots.queries)) return
+  slots.queries++
+  sendSlotsQuery(replica, out)
+}
+
+/** Sends the last query, if reads wait for it. Each tick repeats it, because it may be lost or unanswered. */
+export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox): void {
+  if (config?.moving === undefined || !parked.some(({ read }) => read !== undefined)) return
   const { to, number: move } = config.moving
-  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: ++slots.queries })
+  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
 }
 
 /** Says nothing if the move has ended: the asker is about to hear of that from the coordinators. */
@@ -35,7 +43,7 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
 
 /** Answers the reads of a query. Its epoch must fit, because each life of a server counts queries from 1. */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
-  if (epoch !== replica.config?.epoch || !leaseLives(replica)) return
+  if (epoch !== replica.config?.epoch) return
   for (const read of takeConfirmed(replica, query))
     if (out.isWanted?.(read.request) !== false) answerClean(replica, { ...read, isConfirmed: true }, out)
 }

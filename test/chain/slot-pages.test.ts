@@ -117,8 +117,8 @@ test('a late page of a move that was taken back does not count for the next move
 })
 
 /** The slot of `key` has been given up and copied. That of `other` stays. */
-function copied() {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+function copied(limits: Partial<ChainLimits> = {}) {
+  const [source, target] = [headOf(MOVE.from, limits), headOf(MOVE.to)]
   const talk = () => {
     target.hear(source)
     source.hear(target)
@@ -179,6 +179,22 @@ test('an answer of the new chain counts neither for a read that came after its q
     message: { type: 'slots-unwritten', epoch: asEpoch(0), query: 2 },
   })
   expect(source.replies).toHaveLength(1)
+})
+
+test('a query that was lost is repeated at a tick, and its answer counts although the lease has ended since', () => {
+  const { source, talk } = copied()
+  source.read([key])
+  source.told.length = 0
+  source.turn({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })
+  source.turn({ type: 'tick' })
+  talk()
+  expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
+})
+
+test('reads that wait for the new chain count towards the limit of waiting reads', () => {
+  const { source } = copied({ waitingReadsMax: 2 })
+  const answers = Array.from({ length: 3 }, () => source.read([key]))
+  expect(answers).toMatchObject([undefined, undefined, { code: 'OVERLOADED' }])
 })
 
 test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
