@@ -22,7 +22,7 @@ export const CHAIN_RULES = {
       file: 'chain/read-path.ts',
       find: '  leaseLives(replica) && (isTail(replica)',
       replace: '  (isTail(replica)',
-      noticed: { by: 5, within: 30 },
+      noticed: { by: 9, within: 30 },
     },
   },
   'tail-without-lease': {
@@ -32,7 +32,7 @@ export const CHAIN_RULES = {
       file: 'chain/read-path.ts',
       find: 'replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false',
       replace: 'replica.serving && selfMember(replica)?.leaving === false',
-      noticed: { by: 4, within: 30 },
+      noticed: { by: 25, within: 30 },
     },
   },
   'asker-does-not-look-again': {
@@ -113,7 +113,7 @@ export const CHAIN_RULES = {
       file: 'chain/link-upstream.ts',
       find: '  if (from.seq === log.last) return\n',
       replace: '  if (from.seq <= log.last) return\n',
-      noticed: { by: 1, within: 20 },
+      noticed: { by: 9, within: 20 },
     },
   },
   'no-fence': {
@@ -123,7 +123,7 @@ export const CHAIN_RULES = {
       file: 'chain/step.ts',
       find: "message.type === 'config-request' || message.epoch < epoch",
       replace: "message.type === 'config-request' || (message.type !== 'ack' && message.epoch < epoch)",
-      noticed: { by: 2, within: 20 },
+      noticed: { by: 3, within: 20 },
     },
   },
   'heir-not-told': {
@@ -132,7 +132,7 @@ export const CHAIN_RULES = {
       file: 'chain/link-upstream.ts',
       find: 'if (upstream?.told && upstream.target',
       replace: 'if (upstream?.linked && upstream.target',
-      noticed: { by: 68, within: 200 },
+      noticed: { by: 45, within: 200 },
     },
   },
   'gap-ignored': {
@@ -220,7 +220,7 @@ export const CHAIN_RULES = {
       file: 'chain/read-path.ts',
       find: 'leaseLives(replica) && selfMember(replica)?.leaving === false\n',
       replace: 'leaseLives(replica)\n',
-      noticed: { by: 20, within: 60 },
+      noticed: { by: 2, within: 60 },
       faults: 'operator',
     },
   },
@@ -256,7 +256,7 @@ export const CHAIN_RULES = {
       file: 'chain/write-path.ts',
       find: 'const dirty = replica.log.dirtyRequest(session, requestNumber)',
       replace: 'const dirty = null as Seq | null',
-      noticed: { by: 2, within: 30 },
+      noticed: { by: 1, within: 30 },
     },
   },
   'forget-first-results': {
@@ -265,7 +265,7 @@ export const CHAIN_RULES = {
       file: 'chain/write-path.ts',
       find: 'const first = results?.result(requestNumber) ?? null',
       replace: 'const first = null as ReturnType<SessionResults["result"]> | null',
-      noticed: { by: 2, within: 30 },
+      noticed: { by: 1, within: 30 },
     },
   },
   'procedures-see-the-clean-store': {
@@ -293,7 +293,7 @@ export const CHAIN_RULES = {
       file: 'chain/write-path.ts',
       find: ' === owner\n  if (replica.log.lapsesSession',
       replace: ' !== null\n  if (replica.log.lapsesSession',
-      noticed: { by: 1, within: 10 },
+      noticed: { by: 2, within: 10 },
     },
   },
   // Lives of a server (ARCHITECTURE §4).
@@ -312,7 +312,7 @@ export const CHAIN_RULES = {
       file: 'chain/state.ts',
       find: 'named?.incarnation === incarnation ? named : null',
       replace: 'named ?? null',
-      noticed: { by: 13, within: 60 },
+      noticed: { by: 5, within: 60 },
     },
   },
   'follows-any-cluster': {

@@ -8,7 +8,7 @@ export const DELEGATION_RULES = {
       file: 'chain/delegation-table.ts',
       find: 'if (this.#awaited.size > 0) for',
       replace: 'if (this.#awaited.size > 1e9) for',
-      noticed: { by: 10, within: 60 },
+      noticed: { by: 14, within: 60 },
     },
   },
   'dirty-key-delegated': {
@@ -35,7 +35,7 @@ export const DELEGATION_RULES = {
       file: 'client/core/delegated-reads.ts',
       find: ' && known.recalls === recalls',
       replace: '',
-      noticed: { by: 101, within: 400 },
+      noticed: { by: 57, within: 400 },
     },
   },
   'restart-forgets-delegations': {
@@ -44,7 +44,7 @@ export const DELEGATION_RULES = {
       file: 'runtime/server/data-server.ts',
       find: 'ports.memory?.delegated === true',
       replace: 'ports.memory?.delegated === undefined',
-      noticed: { by: 160, within: 400 },
+      noticed: { by: 118, within: 400 },
       faults: 'crash',
     },
   },

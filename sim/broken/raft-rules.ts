@@ -62,7 +62,7 @@ export const RAFT_RULES = {
       file: 'coordinator/raft/replication.ts',
       find: 'if (reached <= raft.commit || raft.log.termAt(reached) !== raft.term) return',
       replace: 'if (reached <= raft.commit) return',
-      noticed: { by: 63, within: 150 },
+      noticed: { by: 8, within: 150 },
       faults: 'elections',
     },
   },

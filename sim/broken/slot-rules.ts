@@ -37,7 +37,7 @@ export const SLOT_RULES = {
       file: 'chain/slot-owner.ts',
       find: '!touchesGiven(replica, asked.command)',
       replace: '!touchesGiven(replica, asked.command) || replica.log.isDirty(GIVEN_KEY)',
-      noticed: { by: 8, within: 60 },
+      noticed: { by: 5, within: 60 },
       faults: FAULTS,
     },
   },
@@ -139,7 +139,7 @@ export const SLOT_RULES = {
     source: {
       file: 'chain/slot-report.ts',
       find: 'return isOnDisk ? took',
-      replace: 'return isOnDisk || config?.moving?.from === chain ? took',
+      replace: 'return isOnDisk || took.version === undefined ? took', // only the new chain names a version
       noticed: { exploring: `${ALONE} --power-cuts 1` },
     },
   },

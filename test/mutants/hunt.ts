@@ -23,9 +23,15 @@ interface ExploreReport {
  * Looks for a failure of a command line that was built without a rule.
  *
  * @returns null where there is none.
- * @throws where the command itself breaks: that is no kill.
+ * @throws where the command itself breaks, or the edit names a variable that is gone: that is no kill.
  */
-export async function hunt(cli: string, { noticed, faults }: Mutant): Promise<Kill | null> {
+export async function hunt(cli: string, mutant: Mutant): Promise<Kill | null> {
+  const kill = await search(cli, mutant)
+  if (kill?.what.includes(' is not defined')) throw new Error(`${mutant.name} is out of date: ${kill.what}`)
+  return kill
+}
+
+async function search(cli: string, { noticed, faults }: Mutant): Promise<Kill | null> {
   if ('exploring' in noticed) return explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
   const noted = await simulate(cli, { from: noticed.by, seeds: 1, faults })
   return noted ?? simulate(cli, { from: 1, seeds: noticed.within, faults })

@@ -60,7 +60,7 @@ async function work(): Promise<void> {
   for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
     const kill = await hunt(workshop.build(mutant), mutant)
     kills.set(mutant, kill)
-    const outcome = kill === null ? 'ALIVE' : `${kill.by}: ${cutLongWords(kill.what)}`
+    const outcome = kill === null ? 'ALIVE' : `${kill.by}: ${cutLongWords(kill.what.split('\n')[0] ?? '')}`
     console.error(`${kills.size}/${chosen.length} ${mutant.name}: ${outcome}`)
   }
 }
