@@ -3,7 +3,7 @@ import { asMillis, type SessionId } from '../protocol/ids.ts'
 import { giveUpChanges } from './changes.ts'
 import type { Outbox } from './events.ts'
 import { deadKeys } from './graves.ts'
-import { relinkUpstream, requestLink, settle } from './link-upstream.ts'
+import { advance, relinkUpstream, requestLink } from './link-upstream.ts'
 import { giveUpParked } from './parked.ts'
 import { repeatQuestion } from './read-path.ts'
 import { sessionIdleMsOf } from './session-places.ts'
@@ -18,7 +18,7 @@ import { appendAtHead, newestOf } from './write-path.ts'
 export function onTick(replica: Replica, out: Outbox): void {
   if (replica.delegations.count > 0) {
     replica.delegations.expire(replica.nowMs)
-    settle(replica, out)
+    advance(replica, out)
   }
   repairUpstream(replica, out)
   repeatQuestion(replica)

@@ -10,7 +10,7 @@ import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
 import { answerHeldBarriers } from './read-path.ts'
 import { persistRewrite } from './rewrite.ts'
-import { beginIncoming, settleIncoming, storePage } from './snapshot-incoming.ts'
+import { advanceIncoming, beginIncoming, storePage } from './snapshot-incoming.ts'
 import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
 import { hasGivenUp, isDamaged } from './unread.ts'
 
@@ -83,7 +83,7 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
   upstream.target = message.last
   upstream.handsOff = message.serving
   upstream.ackWanted = true
-  settle(replica, out)
+  advance(replica, out)
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
 }
 
@@ -155,7 +155,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
   if (mayLearn && message.commit > log.commit.seq)
     advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
-  settle(replica, out)
+  advance(replica, out)
 }
 
 export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
@@ -172,12 +172,12 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
   storePage(replica, incoming, message)
   if (config === null) return
   out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
-  settleIncoming(replica, out)
+  advanceIncoming(replica, out)
 }
 
 /** Takes the next step after something has become durable, linked or whole. */
-export function settle(replica: Replica, out: Outbox): void {
-  settleIncoming(replica, out)
+export function advance(replica: Replica, out: Outbox): void {
+  advanceIncoming(replica, out)
   const { upstream, config } = replica
   // Wait for `told`: a tail that has just died may have shown everything that was durable above it, so its
   // heir must know that position before it serves.

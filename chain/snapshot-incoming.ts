@@ -52,7 +52,7 @@ export function storePage(replica: Replica, incoming: IncomingSnapshot, message:
 }
 
 /** Flushes the store once all pages are in and the entries that complete them are applied. */
-export function settleIncoming(replica: Replica, out: Outbox): void {
+export function advanceIncoming(replica: Replica, out: Outbox): void {
   const { incoming, log } = replica
   if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
     return

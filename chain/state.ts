@@ -230,7 +230,7 @@ export interface Replica {
   incarnation: Incarnation
   config: ChainConfig | null
   /** The last result of `selfMember`, kept because each request needs it several times. */
-  place: {
+  selfCache: {
     readonly config: ChainConfig | null
     readonly incarnation: Incarnation
     readonly member: Member | null
@@ -319,7 +319,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     delegations: new Delegations(),
     incarnation: options.incarnation,
     config: null,
-    place: { config: null, incarnation: options.incarnation, member: null },
+    selfCache: { config: null, incarnation: options.incarnation, member: null },
     nowMs: asMillis(0),
     wallMs: asMillis(0),
     leaseUntil: asMillis(0),
@@ -375,12 +375,12 @@ export function createReplica(options: ReplicaOptions): Replica {
 
 /** Returns this replica's member record if the configuration lists this incarnation of it. */
 export function selfMember(replica: Replica): Member | null {
-  const { config, incarnation, place } = replica
+  const { config, incarnation, selfCache } = replica
   if (config === null || !replica.alive) return null
-  if (place.config === config && place.incarnation === incarnation) return place.member
+  if (selfCache.config === config && selfCache.incarnation === incarnation) return selfCache.member
   const named = memberOf(config, replica.self)
   const member = named?.incarnation === incarnation ? named : null
-  replica.place = { config, incarnation, member }
+  replica.selfCache = { config, incarnation, member }
   return member
 }
 

@@ -14,13 +14,13 @@ import { onTick } from './housekeeping.ts'
 import { reportLeft } from './leaving.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
 import {
+  advance,
   onAppend,
   onLinkAccept,
   onSnapshotPage,
   relinkUpstream,
   requestLink,
   sendAck,
-  settle,
 } from './link-upstream.ts'
 import {
   askNext,
@@ -56,7 +56,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       return onRead(replica, event, out)
     case 'returned':
       replica.delegations.giveBack(event.key, event.holder, replica.nowMs)
-      return settle(replica, out)
+      return advance(replica, out)
     case 'changes':
       return onChanges(replica, event, out)
     case 'write':
@@ -68,7 +68,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       return onDurable(replica, event, out)
     case 'store-flushed':
       onStoreFlushed(replica, out)
-      return settle(replica, out)
+      return advance(replica, out)
     case 'config':
       return onConfig(replica, event.config, out)
     case 'lease':
@@ -197,7 +197,7 @@ function onBarrierMessage(
 }
 
 function onDurable(replica: Replica, event: Extract<ReplicaEvent, { type: 'durable' }>, out: Outbox): void {
-  if (learnDurable(replica, event)) settle(replica, out)
+  if (learnDurable(replica, event)) advance(replica, out)
 }
 
 /** @returns whether the report is about the log as it is now. */

@@ -58,12 +58,12 @@ function ask(question: string): Promise<string> {
   stdin.setEncoding('utf8')
   return new Promise((resolve, reject) => {
     let typed = ''
-    const end = (settle: () => void) => {
+    const end = (finish: () => void) => {
       stdin.off('data', onData)
       stdin.setRawMode(false)
       stdin.pause()
       stderr.write('\n')
-      settle()
+      finish()
     }
     const onData = (chunk: string) => {
       for (const char of chunk) {

@@ -22,7 +22,7 @@ import {
   toPolicy,
   toTimeout,
 } from './arguments.ts'
-import type { OperationResult, Place, ReadPolicy } from './core/events.ts'
+import type { Destination, OperationResult, ReadPolicy } from './core/events.ts'
 import type { Engine } from './engine.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import { collectionIn, refusalOf, statusOf, valuesOf } from './results.ts'
@@ -112,7 +112,7 @@ export class Calls {
   }
 
   #submitRead(
-    place: Place,
+    destination: Destination,
     command: ReadCommand | ChangesCommand,
     options: GetOptions,
     done: (result: OperationResult) => void,
@@ -122,7 +122,7 @@ export class Calls {
       {
         type: 'read',
         id: this.#engine.newId(),
-        place,
+        destination,
         command,
         consistency: toConsistency(options.consistency),
         policy: options.readPolicy === undefined ? this.#policy : toPolicy(options.readPolicy),
@@ -150,7 +150,7 @@ export class Calls {
         {
           type: 'write',
           id: this.#engine.newId(),
-          place: { type: 'slot', slot: slotOf(keyOf(built)) },
+          destination: { type: 'slot', slot: slotOf(keyOf(built)) },
           command: built,
           timeoutMs: this.timeoutOf(options),
           bytes: bytesOfCommand(built),
@@ -183,10 +183,10 @@ export class Calls {
   }
 
   #readProgram(command: Call, options: GetOptions): Promise<ProgramAnswer> {
-    const place = { type: 'slot', slot: slotOf(keyOf(command)) } as const
+    const destination = { type: 'slot', slot: slotOf(keyOf(command)) } as const
     return new Promise((resolve, reject) => {
       const done = (result: OperationResult) => resolve(programAnswerOf(result as ReadResult))
-      this.#submitRead(place, command, options, done, reject)
+      this.#submitRead(destination, command, options, done, reject)
     })
   }
 

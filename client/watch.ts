@@ -192,7 +192,7 @@ class Feed {
   }
 
   /** Notes that the changes that were taken have been handled. */
-  settle(): void {
+  markHandled(): void {
     if (this.isEmpty && this.#after !== null && !this.#inSnapshot)
       // A later watch must meet the entry again at which this one waits for another chain.
       this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
@@ -244,7 +244,7 @@ class Feed {
     if (this.#hasPages) this.#lastPageAt = end
     this.#hasPages = false
     this.hasEnded = true
-    this.settle()
+    this.markHandled()
   }
 
   async #nextChanges(): Promise<void> {
@@ -391,7 +391,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   async next(): Promise<IteratorResult<Change, void>> {
-    if (!this.#closed) for (const feed of this.#feeds) feed.settle()
+    if (!this.#closed) for (const feed of this.#feeds) feed.markHandled()
     for (;;) {
       const change = this.#closed ? null : this.#take()
       if (change !== null) return { value: change, done: false }
@@ -419,7 +419,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
     const first = await this.next()
     const page = first.done === true ? [] : [first.value]
     for (let change = this.#take(); change !== null; change = this.#take()) page.push(change)
-    for (const feed of this.#feeds) feed.settle()
+    for (const feed of this.#feeds) feed.markHandled()
     return page
   }
 

@@ -10,7 +10,7 @@ const LINES_PER_SECOND = 100
  * const onProtocolError = closedLines(logger, 'connection closed: not our protocol')
  */
 export function closedLines(
-  log: Logger,
+  logger: Logger,
   text: string,
   linesPerSecond = LINES_PER_SECOND,
 ): (remote: string, reason: string) => void {
@@ -27,7 +27,7 @@ export function closedLines(
       unsaid++
       return
     }
-    log.warn({ remote, reason, ...(unsaid > 0 && { unsaid }) }, text)
+    logger.warn({ remote, reason, ...(unsaid > 0 && { unsaid }) }, text)
     unsaid = 0
   }
 }

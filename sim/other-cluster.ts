@@ -26,8 +26,8 @@ export class OtherCluster {
     const { network, diskModel } = ours
     this.#ours = ours
     this.#process = ours.addProcess(COORDINATOR)
-    const place = { network, process: this.#process }
-    this.#coordinator = new SimCoordinator({ ...place, members: [COORDINATOR], diskModel })
+    const site = { network, process: this.#process }
+    this.#coordinator = new SimCoordinator({ ...site, members: [COORDINATOR], diskModel })
     const process = ours.addProcess(SERVER)
     this.#server = new SimDataServer({
       network,
@@ -72,7 +72,7 @@ export class OtherCluster {
         name: COORDINATOR,
         options: this.#ours.options,
         clusterId: CLUSTER_ID,
-        limits: { settleMs: 0 },
+        limits: { gatherMs: 0 },
       },
     )
   }

@@ -72,8 +72,8 @@ export function raftEntryCount(body: Uint8Array): number {
 
 /** The server's member of a group; null while the process is down, or where it has none. */
 function raftAt(server: SimDataServer, chain: ChainId): Raft | null {
-  const host = server.hosted(chain)
-  return host instanceof QuorumHost ? host.raft : null
+  const hosted = server.hosted(chain)
+  return hosted instanceof QuorumHost ? hosted.raft : null
 }
 
 const memberAt = (server: SimDataServer, chain: ChainId) => ({

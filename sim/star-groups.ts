@@ -50,9 +50,9 @@ export class StarGroups extends CopyGroups {
   }
 }
 
-export const starHosts: MakeSimHost = () => (host) => new PrimaryBackupHost(host)
+export const starHosts: MakeSimHost = () => (hosted) => new PrimaryBackupHost(hosted)
 
 function starAt(server: SimDataServer, chain: ChainId): PrimaryBackup | null {
-  const host = server.hosted(chain)
-  return host instanceof PrimaryBackupHost ? host.star : null
+  const hosted = server.hosted(chain)
+  return hosted instanceof PrimaryBackupHost ? hosted.star : null
 }

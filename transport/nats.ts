@@ -246,15 +246,15 @@ class NatsTransport implements Transport {
     if (this.#confirming || !this.#connected || this.#unconfirmedBytes < threshold) return
     this.#confirming = true
     const asked = this.#unconfirmedBytes
-    const settle = (confirmed: number) => {
+    const onConfirmed = (confirmed: number) => {
       this.#confirming = false
       this.#unconfirmedBytes = Math.max(0, this.#unconfirmedBytes - confirmed)
       if (!this.#closed) this.#confirm()
     }
     // If the connection breaks, the ping fails, and `#onBrokerLost` has already set the count to zero.
     this.#connection.flush().then(
-      () => settle(asked),
-      () => settle(0),
+      () => onConfirmed(asked),
+      () => onConfirmed(0),
     )
   }
 

@@ -49,7 +49,7 @@ export async function restoreBackup(
       },
     })
   } finally {
-    await importer.settle()
+    await importer.drain()
   }
   if (importer.error !== null) throw importer.error
   return { stored: keys - expired, expired }

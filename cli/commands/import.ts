@@ -110,7 +110,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
     // A signal has destroyed the stream, which then fails. That is no problem of the input.
     if (signal === null) problem = (error as Error).message
   }
-  await importer.settle()
+  await importer.drain()
   progress.records(importer.stored)
   progress.stop()
   note(`imported ${progress.summary}${bad === 0 ? '' : `; bad lines passed over: ${bad}`}`)

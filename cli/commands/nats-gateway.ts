@@ -47,7 +47,7 @@ export const natsGatewayCommand = command({
         cluster,
         feed,
         version: packageVersion(),
-        log: logger,
+        logger,
       })
       const { openGatewayHttp } = await import('../../runtime/doors/nats/gateway-http.ts')
       const http = await openGatewayHttp(gateway, { host: args['http-host'], port: args['http-port'] })

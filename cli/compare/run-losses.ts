@@ -37,7 +37,7 @@ export async function runLosses(options: {
             kills: options.kills ?? KILLS,
             directory,
             signal,
-            log: note,
+            note,
           }),
         )
         writeFileSync(join(out, 'losses.json'), `${JSON.stringify(rows, null, 2)}\n`)

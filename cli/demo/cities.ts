@@ -13,9 +13,9 @@ export async function loadCities(): Promise<CityRecord[]> {
   const cities: Record<string, string>[] = JSON.parse(await readFile(file, 'utf8'))
   const seen = new Map<string, number>()
   return cities.map((city) => {
-    const place = `city/${city['country']}/${city['admin1']}/${city['name']}`
-    const n = (seen.get(place) ?? 0) + 1
-    seen.set(place, n)
-    return { key: `${place}#${n}`, value: JSON.stringify({ lat: city['lat'], lng: city['lng'] }) }
+    const path = `city/${city['country']}/${city['admin1']}/${city['name']}`
+    const n = (seen.get(path) ?? 0) + 1
+    seen.set(path, n)
+    return { key: `${path}#${n}`, value: JSON.stringify({ lat: city['lat'], lng: city['lng'] }) }
   })
 }

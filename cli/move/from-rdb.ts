@@ -50,7 +50,7 @@ export async function importRdb(client: Client, options: Options): Promise<void>
   } catch (error) {
     problem = (error as Error).message
   }
-  await importer.settle()
+  await importer.drain()
   file.close()
   progress.records(importer.stored)
   progress.stop()

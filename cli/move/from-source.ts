@@ -60,7 +60,7 @@ class Copy {
     }
     try {
       await eachOf(this.#source.keys(), Math.min(this.#outstandingMax, 64), copy)
-      await this.#importer.settle()
+      await this.#importer.drain()
     } finally {
       progress.stop()
     }
@@ -88,7 +88,7 @@ class Copy {
       await this.#copy(Buffer.from(key, 'latin1'))
       copied++
     }
-    await this.#importer.settle()
+    await this.#importer.drain()
   }
 
   async #copy(key: Buffer): Promise<void> {
@@ -97,7 +97,7 @@ class Copy {
     this.#refused.delete(name)
     if (found.type === 'unsupported') this.#refused.set(name, found.reason)
     else if (found.type === 'absent') {
-      await this.#importer.settle() // an earlier value of this key may still be on its way
+      await this.#importer.drain() // an earlier value of this key may still be on its way
       await this.#client.delete(key)
     } else for await (const record of found.records) await this.#importer.put(++this.#records, record)
     if (this.#importer.error !== null) throw this.#importer.error

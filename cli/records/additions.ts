@@ -1,16 +1,17 @@
 import type { CollectionType } from '../../protocol/collections.ts'
 import type { MembersRecord } from './record.ts'
 
-type Member = MembersRecord['members'][number]
+type RecordMember = MembersRecord['members'][number]
 
 /** Redis's command that adds members to each type, and its arguments for one of them. */
-const ADDITIONS: Readonly<Record<CollectionType, readonly [string, (member: Member) => readonly Buffer[]]>> =
-  {
-    hash: ['HSET', (member) => member],
-    set: ['SADD', ([name]) => [name]],
-    zset: ['ZADD', ([name, score]) => [score, name]],
-    list: ['RPUSH', ([, value]) => [value]],
-  }
+const ADDITIONS: Readonly<
+  Record<CollectionType, readonly [string, (member: RecordMember) => readonly Buffer[]]>
+> = {
+  hash: ['HSET', (member) => member],
+  set: ['SADD', ([name]) => [name]],
+  zset: ['ZADD', ([name, score]) => [score, name]],
+  list: ['RPUSH', ([, value]) => [value]],
+}
 
 /** Makes the command that adds members to a collection, without the key behind its name. */
 export function addition({ type, members }: Pick<MembersRecord, 'type' | 'members'>): [string, ...Buffer[]] {

@@ -89,7 +89,7 @@ export class Importer {
   }
 
   /** Resolves when no record is outstanding. */
-  async settle(): Promise<void> {
+  async drain(): Promise<void> {
     while (this.#keys.size > 0) await this.#nextAnswer()
   }
 

@@ -24,7 +24,7 @@ import { CoordinatorError, errorOf, isCoordinatorError } from './errors.ts'
 import { keepReading } from './keep-reading.ts'
 import { createOp, EVERYBODY } from './new-znodes.ts'
 import type { SessionPlatform } from './platform.ts'
-import { Session } from './session.ts'
+import { CoordinatorSession } from './session.ts'
 import type { StayingKind, WatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
@@ -40,7 +40,7 @@ const encoder = new TextEncoder()
 export function coordinatorOver(options: CoordinatorOptions, platform: SessionPlatform): CoordinatorClient {
   const { addresses, chroot } = parseServers(options.servers)
   const prefix = options.chroot === undefined ? chroot : normalizedChroot(options.chroot)
-  const session = new Session({
+  const session = new CoordinatorSession({
     platform,
     addresses,
     sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
@@ -54,13 +54,13 @@ export function coordinatorOver(options: CoordinatorOptions, platform: SessionPl
 }
 
 class SessionClient implements CoordinatorClient {
-  readonly #session: Session
+  readonly #session: CoordinatorSession
   readonly #chroot: string
   readonly #acl: readonly Acl[]
   readonly platform: SessionPlatform
 
   constructor(options: {
-    readonly session: Session
+    readonly session: CoordinatorSession
     readonly chroot: string
     readonly acl: readonly Acl[]
     readonly platform: SessionPlatform

@@ -42,7 +42,7 @@ const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
 const EXCHANGES_MAX = 100_000
 
-export class Session {
+export class CoordinatorSession {
   readonly watches: WatchTable
   readonly #auths = new AuthList()
   readonly #platform: SessionPlatform
@@ -112,7 +112,7 @@ export class Session {
     onError: (error: CoordinatorError) => Result = rethrow,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
-      const settle = (result: () => Result) => {
+      const finish = (result: () => Result) => {
         try {
           resolve(result())
         } catch (error) {
@@ -124,7 +124,7 @@ export class Session {
         xid: this.#nextXid(),
         request: { type: name, ...request } as unknown as Request,
         onReply: (err, body) =>
-          settle(() => (err === 0 ? onResult(decodeResponse(name, body)) : onError(errorOf(err, what)))),
+          finish(() => (err === 0 ? onResult(decodeResponse(name, body)) : onError(errorOf(err, what)))),
         onFail: (error) =>
           reject(new CoordinatorError(error.code, `${what}: ${error.message}`, { outcome: error.outcome })),
       }

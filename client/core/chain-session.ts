@@ -60,7 +60,7 @@ export class ChainSession<Request> {
   }
 
   /** Notes that this number will not be tried again, because it was answered or given up. */
-  settle(session: SessionId, requestNumber: RequestNumber): void {
+  retire(session: SessionId, requestNumber: RequestNumber): void {
     if (session !== this.id) return // that session has lapsed
     if (requestNumber === this.#answeredBelow) this.#answeredBelow++
     else this.#answered.add(requestNumber)

@@ -25,7 +25,7 @@ export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as
 export type ReadPolicy = (typeof READ_POLICIES)[number]
 
 /** The chain of a request: the one that has a slot, or a given one, whichever keys it has (for scans). */
-export type Place =
+export type Destination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
 
@@ -38,7 +38,7 @@ interface OperationBase {
 
 export interface ReadOperation extends OperationBase {
   readonly type: 'read'
-  readonly place: Place
+  readonly destination: Destination
   readonly command: ReadCommand | ChangesCommand
   readonly consistency: Consistency
   readonly policy: ReadPolicy
@@ -46,7 +46,7 @@ export interface ReadOperation extends OperationBase {
 
 export interface WriteOperation extends OperationBase {
   readonly type: 'write'
-  readonly place: Place
+  readonly destination: Destination
   readonly command: WriteCommand
 }
 

@@ -267,7 +267,8 @@ function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox)
   }
   const route = chain === null ? null : state.routing.route(chain)
   const newer = route !== null && route.config.epoch > request.epoch
-  const moved = operation.place.type === 'slot' && state.routing.chainOfSlot(operation.place.slot) !== chain
+  const moved =
+    operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
   const others = operation.type === 'read' && route !== null ? route.readers[operation.policy].length - 1 : 0
   if (!newer && !moved && request.hops >= others) return wait(state, request, { refresh: true }, out)
   if (!newer) wantMap(state, out)

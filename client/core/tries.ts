@@ -31,10 +31,10 @@ export function dispatch(state: ClientState, request: Request, out: ClientOutbox
       send(state, request, operation.server, out)
       break
     case 'read':
-      if (place(state, request, operation, out)) dispatchRead(state, request, operation, out)
+      if (findChain(state, request, operation, out)) dispatchRead(state, request, operation, out)
       break
     case 'write':
-      if (place(state, request, operation, out)) dispatchWrite(state, request, out)
+      if (findChain(state, request, operation, out)) dispatchWrite(state, request, out)
       break
     default:
       unreachable(operation)
@@ -42,13 +42,13 @@ export function dispatch(state: ClientState, request: Request, out: ClientOutbox
 }
 
 /** Finds the request's chain. @returns false if it waits for a map, or has failed. */
-function place(
+function findChain(
   state: ClientState,
   request: Request,
   operation: ReadOperation | WriteOperation,
   out: ClientOutbox,
 ): boolean {
-  const { place: at } = operation
+  const { destination: at } = operation
   const chain = at.type === 'chain' ? at.chain : state.routing.chainOfSlot(at.slot)
   if (chain === null || state.routing.route(chain) === null) {
     wait(state, request, { refresh: true }, out)
@@ -169,7 +169,7 @@ function openSession(
   const operation: WriteOperation = {
     type: 'write',
     id: NOBODY,
-    place: { type: 'chain', chain },
+    destination: { type: 'chain', chain },
     command: { type: 'open-session' },
     timeoutMs,
     bytes: 0,
@@ -283,7 +283,7 @@ export function beginAnew(state: ClientState, request: Request, out: ClientOutbo
 export function dropIdentity(request: Request): void {
   const { session, sessionId, requestNumber } = request
   if (session !== null && sessionId !== null && requestNumber !== null)
-    session.settle(sessionId, requestNumber)
+    session.retire(sessionId, requestNumber)
   request.sessionId = null
   request.requestNumber = null
 }

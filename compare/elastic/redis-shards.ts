@@ -6,7 +6,7 @@ import { asKey } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import { untilFollowed } from '../losses/redis-cluster.ts'
 import { serverPath } from '../systems/peer-process.ts'
-import { type Member, startMembers } from '../systems/peer-system.ts'
+import { type PeerMember, startMembers } from '../systems/peer-system.ts'
 import { until } from '../until.ts'
 
 export const SHARDS = 4
@@ -20,8 +20,8 @@ async function redisCli(...words: readonly (string | number)[]): Promise<string>
   return (await promisify(execFile)('redis-cli', words.map(String), options)).stdout.trim()
 }
 
-const portOf = (member: Member | undefined): number => member?.ports[0] ?? 0
-const cluster = (member: Member | undefined, ...words: readonly (string | number)[]) =>
+const portOf = (member: PeerMember | undefined): number => member?.ports[0] ?? 0
+const cluster = (member: PeerMember | undefined, ...words: readonly (string | number)[]) =>
   redisCli('-p', portOf(member), 'cluster', ...words)
 const untilSaid = (text: string, ask: () => Promise<string>) =>
   until(`Redis Cluster does not say "${text}"`, READY_MS, async () => (await ask()).includes(text) || null)
@@ -92,7 +92,7 @@ export function waitingWriters(port: number) {
 const untilAgreed = (port: number) =>
   untilSaid('All nodes agree', () => redisCli('--cluster', 'check', `${HOST}:${port}`))
 
-async function joinShards(members: readonly Member[]): Promise<void> {
+async function joinShards(members: readonly PeerMember[]): Promise<void> {
   await cluster(members[0], 'addslotsrange', 0, SLOT_COUNT - 1)
   for (const [i, member] of members.entries()) await cluster(member, 'set-config-epoch', i + 1)
   for (const { ports } of members.slice(1)) await cluster(members[0], 'meet', HOST, ...ports)

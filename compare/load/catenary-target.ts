@@ -3,7 +3,7 @@
  * routes, sessions, retries and batches. Only the promise that a client makes for each operation is left out.
  */
 import { startEngine } from '../../client/connect.ts'
-import type { Place } from '../../client/core/events.ts'
+import type { Destination } from '../../client/core/events.ts'
 import type { Waiter } from '../../client/engine.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
@@ -24,15 +24,15 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
     ...(zone && { zone }),
     connectTimeoutMs: TIMEOUT_MS,
   })
-  const read = (place: Place, command: ReadCommand, done: Done) => {
+  const read = (destination: Destination, command: ReadCommand, done: Done) => {
     const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: 0, consistency, policy }
-    engine.submit({ type: 'read', place, command, ...how }, waiterOf(done))
+    engine.submit({ type: 'read', destination, command, ...how }, waiterOf(done))
   }
   return {
     submit(operation, done) {
       const key = asKey(operation.key)
-      const place = { type: 'slot', slot: slotOf(key) } as const
-      if (operation.type === 'read') return read(place, { type: 'get', keys: [key] }, done)
+      const destination = { type: 'slot', slot: slotOf(key) } as const
+      if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
       if (operation.type === 'scan') {
         // Slots scatter the keys over all chains: the first `limit` of them all are among the first `limit`
         // of each.
@@ -45,7 +45,7 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
       const { value } = operation
       const command = { type: 'put', key, value, expiry: NEVER, condition: null } as const
       const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: key.length + value.length }
-      engine.submit({ type: 'write', place, command, ...how }, waiterOf(done))
+      engine.submit({ type: 'write', destination, command, ...how }, waiterOf(done))
     },
     close: () => engine.close(),
   }

@@ -6,7 +6,7 @@ import { slotOf } from '../../protocol/slots.ts'
 import type { System } from '../system.ts'
 import { missingUnless, versionText } from '../systems/installed.ts'
 import { ask, serverPath } from '../systems/peer-process.ts'
-import { type Member, peerSystem } from '../systems/peer-system.ts'
+import { type PeerMember, peerSystem } from '../systems/peer-system.ts'
 import { redisInfo, redisVersion } from '../systems/redis.ts'
 import { until } from '../until.ts'
 import { TAG } from './libraries.ts'
@@ -71,7 +71,7 @@ export const redisCluster = (delayMs: number): System =>
     ],
   })
 
-async function joinMembers(members: readonly Member[]): Promise<void> {
+async function joinMembers(members: readonly PeerMember[]): Promise<void> {
   const addresses = members.map(({ ports }) => `${HOST}:${ports[0]}`)
   const create = ['--cluster', 'create', ...addresses, '--cluster-replicas', '1', '--cluster-yes']
   const env = { ...process.env, PATH: serverPath() }

@@ -23,7 +23,7 @@ interface LossOptions {
   readonly kills: number
   readonly directory: string
   readonly signal: AbortSignal
-  readonly log: (line: string) => void
+  readonly note: (line: string) => void
 }
 
 const WRITERS = 16
@@ -65,7 +65,7 @@ async function measure(
   library: Library,
   running: RunningSystem,
   writing: Writing,
-  { kills, signal, log }: LossOptions,
+  { kills, signal, note }: LossOptions,
 ): Promise<LossRow> {
   await pause(SETTLE_MS, null, { signal })
   const killedAtMs: number[] = []
@@ -74,7 +74,7 @@ async function measure(
     const leader = await leaderOf(running, signal)
     killedAtMs.push(performance.now())
     await running.kill(leader)
-    log(`${name}, ${library.name}: kill ${kill} of ${kills}, ${leader}`)
+    note(`${name}, ${library.name}: kill ${kill} of ${kills}, ${leader}`)
     await pause(DOWN_MS, null, { signal })
     await running.restart(leader)
     await pause(SETTLE_MS + DOWN_MS, null, { signal })

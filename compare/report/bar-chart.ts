@@ -40,9 +40,9 @@ export function barChart({ about, bars, text }: BarChart, width: number): string
 
 function drawBar(
   bar: Bar,
-  place: { y: number; scale: number; text: (value: number) => string; lettersMax: number },
+  layout: { y: number; scale: number; text: (value: number) => string; lettersMax: number },
 ): string {
-  const { y, scale, text, lettersMax } = place
+  const { y, scale, text, lettersMax } = layout
   const { median, min, max } = bar.value
   const length = Math.max(2, median * scale)
   const whisker =

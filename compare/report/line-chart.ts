@@ -136,9 +136,9 @@ function events({ events: all = [] }: LineChart, { x }: Scales, box: Box): strin
   const within = all.filter(({ x: at }) => x.at(at) >= box.left && x.at(at) <= box.right)
   return within
     .map(({ x: at, text }, i) => {
-      const place = x.at(at)
+      const pixel = x.at(at)
       // Two names beside each other would meet: they take turns in height.
-      return `<path class="event" d="M${n(place)} ${box.top - 30 + (i % 2) * 14}V${n(box.bottom)}"/><text class="event-text" x="${n(place + 4)}" y="${box.top - 22 + (i % 2) * 14}">${escapeHtml(text)}</text>`
+      return `<path class="event" d="M${n(pixel)} ${box.top - 30 + (i % 2) * 14}V${n(box.bottom)}"/><text class="event-text" x="${n(pixel + 4)}" y="${box.top - 22 + (i % 2) * 14}">${escapeHtml(text)}</text>`
     })
     .join('')
 }
@@ -210,11 +210,11 @@ function endNames(drawn: readonly Series[], chart: LineChart, { x, y }: Scales, 
     const end = chart.x.isReversed
       ? series.points.reduce((a, b) => (b.x < a.x ? b : a))
       : series.points.reduce((a, b) => (b.x > a.x ? b : a))
-    return { series, place: y.at(end.y), end: { x: x.at(end.x), y: y.at(end.y) } }
+    return { series, pixel: y.at(end.y), end: { x: x.at(end.x), y: y.at(end.y) } }
   })
   const taken = chart.ideal?.points.at(-1)
   const places = spread(
-    [...wanted.map(({ place }) => place), ...(taken === undefined ? [] : [y.at(taken.y)])],
+    [...wanted.map(({ pixel }) => pixel), ...(taken === undefined ? [] : [y.at(taken.y)])],
     { least: LINE, top: box.top + 4, bottom: box.bottom - 2 },
   )
   return wanted
@@ -252,16 +252,16 @@ function legend(
   { top, columns, width }: { top: number; columns: number; width: number },
 ): string {
   const lettersMax = Math.floor((Math.min(COLUMN, width) - 52) / CHARACTER)
-  const place = (i: number) => ({
+  const cornerOf = (i: number) => ({
     x: 12 + (i % columns) * COLUMN,
     y: top + Math.floor(i / columns) * LINE + 6,
   })
   const rows = drawn.map(({ name, look, isStale, marks = true }, i) => {
-    const { x, y } = place(i)
+    const { x, y } = cornerOf(i)
     const mark = marks ? markAt(look.mark, x + 14, y) : ''
     return `<g class="${look.className}${isStale ? ' stale' : ''}"><path class="line" d="M${x} ${y}h28"/>${mark}<text class="name" x="${x + 36}" y="${y + 4}">${escapeHtml(clip(name, lettersMax))}</text></g>`
   })
-  const { x, y } = place(drawn.length)
+  const { x, y } = cornerOf(drawn.length)
   const last =
     line === undefined
       ? ''

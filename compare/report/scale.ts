@@ -22,9 +22,9 @@ export function scaleOf(options: ScaleOptions): Scale {
   const values = options.values.filter((value) => Number.isFinite(value) && (kind !== 'log' || value > 0))
   if (values.length === 0) return { at: () => from, ticks: [] }
   if (kind === 'steps') return steps(values, options)
-  const { bottom, top, ticks, place } =
+  const { bottom, top, ticks, project } =
     kind === 'linear' ? linear(values, options) : logarithmic(values, options)
-  return { at: (value) => from + ((place(value) - bottom) / (top - bottom)) * (to - from), ticks }
+  return { at: (value) => from + ((project(value) - bottom) / (top - bottom)) * (to - from), ticks }
 }
 
 function linear(values: readonly number[], { ticksMax, zero = true }: ScaleOptions) {
@@ -36,7 +36,7 @@ function linear(values: readonly number[], { ticksMax, zero = true }: ScaleOptio
   const top = isWhole ? Math.ceil(high / step - 1e-9) * step || step : high
   const ticks: number[] = []
   for (let i = Math.ceil(bottom / step - 1e-9); i * step <= top + 1e-9 * step; i++) ticks.push(i * step)
-  return { bottom, top, ticks, place: (value: number) => value }
+  return { bottom, top, ticks, project: (value: number) => value }
 }
 
 function niceStep(rough: number): number {
@@ -53,8 +53,8 @@ function logarithmic(values: readonly number[], { ticksMax }: ScaleOptions) {
   const coarse = decades.filter(within)
   const every = Math.ceil(coarse.length / ticksMax)
   const ticks = fine.length <= ticksMax ? fine : coarse.filter((_, i) => i % every === 0)
-  const place = (value: number) => Math.log10(Math.max(value, low))
-  return { bottom: Math.log10(low), top: Math.log10(high), ticks, place }
+  const project = (value: number) => Math.log10(Math.max(value, low))
+  return { bottom: Math.log10(low), top: Math.log10(high), ticks, project }
 }
 
 function steps(values: readonly number[], { from, to }: ScaleOptions): Scale {

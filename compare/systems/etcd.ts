@@ -5,7 +5,7 @@
 import type { SystemOptions } from '../system.ts'
 import { missingUnless, outputOf, type Version, versionOf, versionText } from './installed.ts'
 import { askJson } from './peer-process.ts'
-import { type Member, peerSystem } from './peer-system.ts'
+import { type PeerMember, peerSystem } from './peer-system.ts'
 
 /** The first version with JSON over HTTP under /v3, by which we ask who leads. */
 const OLDEST: Version = [3, 4, 0]
@@ -17,8 +17,8 @@ const version = () => versionOf('etcd', ['--version'])
 /** etcd can do without syncs since 3.5. There is nothing in between: it syncs always, or never. */
 const canSkipFsync = () => outputOf('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
-const clientUrl = ({ ports }: Member) => `http://127.0.0.1:${ports[0]}`
-const peerUrl = ({ ports }: Member) => `http://127.0.0.1:${ports[1]}`
+const clientUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[0]}`
+const peerUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[1]}`
 
 const settings = ({ durability }: SystemOptions): string[] => [
   `--quota-backend-bytes=${QUOTA_BYTES}`,

@@ -8,7 +8,7 @@ import type { SystemOptions } from '../system.ts'
 import { until } from '../until.ts'
 import { atLeast, missingUnless, type Version, versionOf, versionText } from './installed.ts'
 import { askJson } from './peer-process.ts'
-import { type Member, peerSystem } from './peer-system.ts'
+import { type PeerMember, peerSystem } from './peer-system.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
@@ -97,7 +97,7 @@ export const jetstream = peerSystem({
  * Makes the stream that a bucket is. Refused until the servers have found each other and a leader, so it is
  * asked for again.
  */
-async function makeBucket(members: readonly Member[], options: SystemOptions): Promise<void> {
+async function makeBucket(members: readonly PeerMember[], options: SystemOptions): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
   const connection = await connect({ servers, timeout: 5000 })
   const stream = {

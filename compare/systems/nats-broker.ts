@@ -1,6 +1,6 @@
 import { missingUnless, versionOf } from './installed.ts'
 import { ask } from './peer-process.ts'
-import { type Member, startMembers } from './peer-system.ts'
+import { type PeerMember, startMembers } from './peer-system.ts'
 import type { PeerGroup } from './process-group.ts'
 
 export interface Broker {
@@ -15,8 +15,9 @@ export const missingBroker = (): string | null =>
 export async function startBroker(directory: string): Promise<Broker> {
   const broker = {
     ...{ id: 'broker', portsEach: 1, readyMs: 10_000 },
-    command: ({ ports: [port] }: Member) => ['nats-server', '-a', '127.0.0.1', '-p', String(port)],
-    isReady: async ({ ports: [port = 0] }: Member) => (await ask(port, '', () => true)).startsWith('INFO'),
+    command: ({ ports: [port] }: PeerMember) => ['nats-server', '-a', '127.0.0.1', '-p', String(port)],
+    isReady: async ({ ports: [port = 0] }: PeerMember) =>
+      (await ask(port, '', () => true)).startsWith('INFO'),
   }
   const { group, members } = await startMembers(broker, { directory, durability: 'memory', replicas: 1 })
   return { url: `nats://127.0.0.1:${members[0]?.ports[0]}`, group }

@@ -43,14 +43,14 @@ process.once('exit', () => {
 
 export class PeerProcess {
   readonly command: PeerCommand
-  readonly #log: string
+  readonly #logFile: string
   #child: ChildProcess | null = null
   #spawnError: NodeJS.ErrnoException | null = null
   #exit: Promise<void> = Promise.resolve()
 
   constructor(command: PeerCommand) {
     this.command = command
-    this.#log = join(command.directory, `${command.name}.log`)
+    this.#logFile = join(command.directory, `${command.name}.log`)
   }
 
   get name(): string {
@@ -74,13 +74,13 @@ export class PeerProcess {
     const { program, args, directory, env } = this.command
     await mkdir(directory, { recursive: true })
     // A file, not a pipe: nobody reads along, so nothing can fill up.
-    const log = openSync(this.#log, 'a')
+    const descriptor = openSync(this.#logFile, 'a')
     const child = spawn(program, args, {
       cwd: directory,
       env: { ...process.env, PATH: serverPath(), ...env },
-      stdio: ['ignore', log, log],
+      stdio: ['ignore', descriptor, descriptor],
     })
-    closeSync(log)
+    closeSync(descriptor)
     this.#child = child
     this.#spawnError = null
     living.add(child)
@@ -131,7 +131,7 @@ export class PeerProcess {
 
   /** The end of its log, on lines of its own; empty where it said nothing. */
   lastWords(): string {
-    const said = textOf(this.#log).slice(-LAST_WORDS_BYTES).trim()
+    const said = textOf(this.#logFile).slice(-LAST_WORDS_BYTES).trim()
     return said === '' ? '' : `\n${said}`
   }
 

@@ -7,7 +7,7 @@ import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts
 import { PeerGroup } from './process-group.ts'
 
 /** One server process, before it is started. */
-export interface Member {
+export interface PeerMember {
   readonly name: string
   /** Its own folder, which is there. */
   readonly directory: string
@@ -23,16 +23,16 @@ export interface Peer extends Omit<System, 'kind' | 'start'> {
   readonly size?: (options: SystemOptions) => number
   /** The program and its arguments. It may write files into the member's folder first. */
   command(
-    member: Member,
-    all: readonly Member[],
+    member: PeerMember,
+    all: readonly PeerMember[],
     options: SystemOptions,
   ): readonly string[] | Promise<readonly string[]>
   /** It may throw for "not yet". */
-  isReady(member: Member, all: readonly Member[]): Promise<boolean>
+  isReady(member: PeerMember, all: readonly PeerMember[]): Promise<boolean>
   /** Makes the store ready for a load, once all members are. */
-  prepare?(all: readonly Member[], options: SystemOptions): Promise<void>
+  prepare?(all: readonly PeerMember[], options: SystemOptions): Promise<void>
   /** The part that a member plays now. It may throw where that cannot be told. */
-  partOf(member: Member, all: readonly Member[]): Promise<string>
+  partOf(member: PeerMember, all: readonly PeerMember[]): Promise<string>
   /** How it was run. `title` is that of the system by default. */
   describe(
     options: SystemOptions,
@@ -54,7 +54,7 @@ export function peerSystem(peer: Peer): System {
       processes: () =>
         Promise.all(
           group.running.map(async ({ name, pid }) => {
-            const member = members.find((one) => one.name === name) as Member
+            const member = members.find((one) => one.name === name) as PeerMember
             return { name, pid, part: await peer.partOf(member, members).catch(() => 'unknown') }
           }),
         ),
@@ -76,10 +76,10 @@ export function peerSystem(peer: Peer): System {
 export async function startMembers(
   peer: Pick<Peer, 'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'>,
   options: SystemOptions,
-): Promise<{ group: PeerGroup; members: readonly Member[] }> {
+): Promise<{ group: PeerGroup; members: readonly PeerMember[] }> {
   const size = peer.size?.(options) ?? options.replicas
   const ports = await freePorts(peer.portsEach * size)
-  const members = Array.from({ length: size }, (_, place): Member => {
+  const members = Array.from({ length: size }, (_, place): PeerMember => {
     const name = `${peer.id}-${place + 1}`
     const own = ports.slice(place * peer.portsEach, (place + 1) * peer.portsEach)
     return { name, directory: join(options.directory, name), ports: own }

@@ -29,7 +29,7 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
   let [received, durable, behind, answered] = [0, 0, 0, 0]
   const answers: (() => void)[] = []
 
-  const settle = () => {
+  const answerReady = () => {
     const upTo = Math.min(log === null ? received : durable, relay === null ? received : behind)
     for (; answered < upTo; answered++) answers.shift()?.()
   }
@@ -38,11 +38,11 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
       ? null
       : new GroupCommit(file, (appended) => {
           durable = appended
-          settle()
+          answerReady()
         })
   const onAnswer = () => {
     behind++
-    settle()
+    answerReady()
   }
   // The next process may still be starting.
   const relay = next === null ? null : await until('nobody listens', NEXT_MS, () => dialBare(next, onAnswer))
@@ -59,7 +59,7 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
       const frame = writer.take()
       answers.push(() => send(frame))
       received++
-      settle()
+      answerReady()
     }
   }, port)
   return listening.port

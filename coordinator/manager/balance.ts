@@ -145,7 +145,7 @@ function describeMove({ rank, ...move }: Candidate): Move {
 }
 
 /** Whether nothing is under way in a chain, not even a move of slots, so that a member may be moved. */
-export function isSettled(view: ManagerView, { config }: ChainView): boolean {
+export function isSteady(view: ManagerView, { config }: ChainView): boolean {
   if (config === null || config.joining !== null || config.moving !== undefined) return false
   if (config.members.length > membersWanted(view.options, config.chain)) return false
   return config.members.every(

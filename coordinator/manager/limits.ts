@@ -6,7 +6,7 @@ export interface PlannerLimits {
    * How long to wait for `replicationFactor` servers before chains are created with fewer, and for a quiet
    * time at most.
    */
-  readonly settleMs: number
+  readonly gatherMs: number
   /**
    * Where more servers could make a better placement, chains are created once no server has registered for
    * this long.
@@ -31,7 +31,7 @@ export interface PlannerLimits {
 
 export const PLANNER_LIMITS: PlannerLimits = {
   graceMs: null,
-  settleMs: 10_000,
+  gatherMs: 10_000,
   quietMs: 2_000,
   suspicionMs: 3_000,
   demotionEveryMs: 30_000,

@@ -8,7 +8,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { checkProposal } from './assertions.ts'
-import { isBalancing, isSettled, nextMove } from './balance.ts'
+import { isBalancing, isSteady, nextMove } from './balance.ts'
 import { type ChainCase, type Change, join } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
 import { observe } from './memory.ts'
@@ -62,7 +62,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   const wanted = chainIds(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
-  const readyToCreate = missing.length > 0 && hasSettled(view, state)
+  const readyToCreate = missing.length > 0 && hasGathered(view, state)
   for (const [i, chain] of [...wanted, ...others.sort((a, b) => compareKeys([a], [b]))].entries()) {
     const chainView = view.chains.get(chain) ?? { config: null, dataVersion: -1, reports: [], reset: null }
     if (chainView.reset) planReset(view, chain, chainView, i, draft)
@@ -87,7 +87,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
 function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: Draft): void {
   if (
     hasFixedMembers(view.options.replication) ||
-    ![...view.chains.values()].every((chain) => chain.config?.removed || isSettled(view, chain))
+    ![...view.chains.values()].every((chain) => chain.config?.removed || isSteady(view, chain))
   )
     return
   const move = nextMove(view, state, load)
@@ -161,15 +161,15 @@ interface Draft {
  * servers: for a quiet time that begins anew with each of them. It waits only where more servers could make a
  * difference: a cluster with one chain and no zones loses no time.
  */
-function hasSettled(view: ManagerView, state: PlannerState): boolean {
+function hasGathered(view: ManagerView, state: PlannerState): boolean {
   const count = eligibleServers(view).length
-  const { limits, settling } = state
+  const { limits, gathering } = state
   const { nowMs } = view
-  const sinceMs = settling?.sinceMs ?? nowMs
-  const quietSinceMs = settling?.count === count ? settling.quietSinceMs : nowMs
-  state.settling = count === 0 ? null : { sinceMs, count, quietSinceMs }
+  const sinceMs = gathering?.sinceMs ?? nowMs
+  const quietSinceMs = gathering?.count === count ? gathering.quietSinceMs : nowMs
+  state.gathering = count === 0 ? null : { sinceMs, count, quietSinceMs }
   if (count === 0) return false
-  const isLate = nowMs - sinceMs >= limits.settleMs
+  const isLate = nowMs - sinceMs >= limits.gatherMs
   if (count < view.options.replicationFactor) return isLate && !hasFixedMembers(view.options.replication)
   return isLate || nowMs - quietSinceMs >= limits.quietMs || !couldBeSpreadBetter(view)
 }

@@ -161,7 +161,7 @@ export interface PlannerState {
    * While chains are missing: since when there have been servers, how many there are, and since when that
    * many.
    */
-  settling: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
+  gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** Since when each chain has had a member whose session has ended. */
   readonly missingSinceMs: Map<ChainId, number>
   /** Since when each chain that is to be removed has had no slots. */
@@ -179,7 +179,7 @@ export interface PlannerState {
 
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
   limits: { ...PLANNER_LIMITS, ...limits },
-  settling: null,
+  gathering: null,
   missingSinceMs: new Map(),
   emptySinceMs: new Map(),
   suspicions: new Map(),

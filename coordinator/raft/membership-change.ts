@@ -51,7 +51,7 @@ function refusal(raft: Raft, members: readonly MemberRow[]): RejectReason | null
  * Runs at the leader after every step. It replicates to new members, forgets members that a committed change
  * removed, and resigns if it was removed itself.
  */
-export function settleMembership(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function advanceMembership(raft: Raft, leader: Leader, out: RaftOutbox): void {
   const { memberships, commit } = raft
   const { index, members } = newestOf(memberships)
   if (index > commit) return // those who leave still get the log: so they hear of it

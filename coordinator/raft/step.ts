@@ -20,7 +20,7 @@ import {
 import type { RaftEvent, RaftOutbox } from './events.ts'
 import type { MemberId, WriteId } from './ids.ts'
 import { NO_INDEX } from './ids.ts'
-import { onChangeMembership, settleMembership } from './membership-change.ts'
+import { advanceMembership, onChangeMembership } from './membership-change.ts'
 import type { AppendEntries, AppendReply, RaftMessage, SnapshotChunk, SnapshotReply } from './messages.ts'
 import {
   forwardReads,
@@ -47,7 +47,7 @@ export function step(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
   const { term, leader } = raft
   const role = raft.role.type
   dispatch(raft, event, out)
-  if (raft.role.type === 'leader') settleMembership(raft, raft.role, out)
+  if (raft.role.type === 'leader') advanceMembership(raft, raft.role, out)
   forwardReads(raft, out)
   if (raft.role.type === 'leader') serveReads(raft, raft.role, out)
   if (raft.role.type !== role || raft.term !== term || raft.leader !== leader) {

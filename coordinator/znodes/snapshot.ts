@@ -11,7 +11,7 @@ import {
 import { ACL } from '../../protocol/zookeeper/records.ts'
 import { storedAcl } from './acl.ts'
 import { FIXED_PATHS, isValidPath, parentOf, ROOT } from './paths.ts'
-import { attach, bareTree, type Lifetime, newZnode, place, type Znode, type ZnodeTree } from './tree.ts'
+import { attach, bareTree, indexNode, type Lifetime, newZnode, type Znode, type ZnodeTree } from './tree.ts'
 
 const MAGIC = 0x43544e5a // CTNZ
 /** The first format knew neither containers nor TTLs. */
@@ -146,7 +146,7 @@ function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE_WITH_LIFETIME
     acl: storedAcl(acl),
   })
   if (path === ROOT) {
-    place(tree, path, node)
+    indexNode(tree, path, node)
     return
   }
   if (!tree.nodes.has(parentOf(path))) throw new JuteError(`node before its parent in snapshot: ${path}`)

@@ -116,7 +116,7 @@ export function newTree(): ZnodeTree {
   for (const path of FIXED_PATHS) {
     const acl = path === '/zookeeper/config' ? READ_ONLY_ACL : OPEN_ACL
     const node = newZnode({ acl, data: new Uint8Array(0) })
-    place(tree, path, node)
+    indexNode(tree, path, node)
     // The fixed nodes are not counted in createCount, as in ZooKeeper: a fresh root shows cversion -1.
     if (path !== ROOT) hang(tree, path, node)
   }
@@ -167,7 +167,7 @@ export function statOf(node: Znode): Stat {
 }
 
 /** Puts a node into the index of paths. Its parent does not know of it yet. */
-export function place(tree: ZnodeTree, path: string, node: Znode): void {
+export function indexNode(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.set(path, node)
   tree.dataBytes += sizeOf(path, node)
 }
@@ -200,7 +200,7 @@ function countAbove(node: Znode, by: 1 | -1): void {
  * that clients see.
  */
 export function attach(tree: ZnodeTree, path: string, node: Znode): void {
-  place(tree, path, node)
+  indexNode(tree, path, node)
   hang(tree, path, node)
   if (node.lifetime !== 'endless') tree.mortal.add(path)
   const governed = governedPathOf(path)

@@ -33,7 +33,7 @@ export class Clients {
   }
 
   /** @returns null if no client waits for this request. */
-  settle(id: number, state: 'answered' | 'refused', value: string | null): Request | null {
+  conclude(id: number, state: 'answered' | 'refused', value: string | null): Request | null {
     const request = this.requests[id - 1]
     if (request === undefined || !isWaiting(request)) return null
     return Object.assign(request, { state, value, returned: ++this.#events })

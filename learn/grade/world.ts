@@ -216,8 +216,8 @@ export class World {
 
   #apply(name: string, effect: Effect): void {
     if (effect.type === 'send') this.#send(name, effect)
-    else if (effect.type === 'reply') this.#settle(name, effect.request, 'answered', effect.value ?? null)
-    else if (effect.type === 'refuse') this.#settle(name, effect.request, 'refused', null)
+    else if (effect.type === 'reply') this.#conclude(name, effect.request, 'answered', effect.value ?? null)
+    else if (effect.type === 'refuse') this.#conclude(name, effect.request, 'refused', null)
     else if (effect.type === 'caught-up') {
       const { members, joining, epoch } = this.config
       this.record.note(`${name} reports that it has caught up in epoch ${effect.epoch}`)
@@ -240,8 +240,8 @@ export class World {
     this.record.endsGrading = true
   }
 
-  #settle(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
-    const request = this.clients.settle(id, state, value)
+  #conclude(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
+    const request = this.clients.conclude(id, state, value)
     const isRead = state === 'answered' && request?.put === null
     const what = isRead ? `: ${shortened(value ?? 'nothing')}` : ''
     this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${what}`)

@@ -40,7 +40,7 @@ export function placeLinks(star: PrimaryBackup, config: ChainConfig): void {
 function newLink(replica: Replica): Replica {
   const link: Replica = Object.create(replica)
   link.downstream = null
-  link.place = { config: null, incarnation: replica.incarnation, member: null }
+  link.selfCache = { config: null, incarnation: replica.incarnation, member: null }
   return link
 }
 

@@ -3,7 +3,7 @@ import { noChangefeed } from '../../chain/changes.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { lapse, repairUpstream } from '../../chain/housekeeping.ts'
-import { onAppend, onLinkAccept, onSnapshotPage, settle } from '../../chain/link-upstream.ts'
+import { advance, onAppend, onLinkAccept, onSnapshotPage } from '../../chain/link-upstream.ts'
 import { onStoreFlushed } from '../../chain/snapshot-incoming.ts'
 import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
 import { learnDurable, onPeerDown, passesFence, sendReport } from '../../chain/step.ts'
@@ -55,11 +55,11 @@ export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): voi
     case 'message':
       return onMessage(star, event.from, event.message, out)
     case 'durable':
-      if (learnDurable(replica, event)) settled(star, out)
+      if (learnDurable(replica, event)) advanceStar(star, out)
       return
     case 'store-flushed':
       onStoreFlushed(replica, out)
-      return settled(star, out)
+      return advanceStar(star, out)
     case 'config':
       return adopt(star, event.config, out)
     case 'lease':
@@ -83,9 +83,9 @@ export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): voi
   }
 }
 
-function settled(star: PrimaryBackup, out: Outbox): void {
+function advanceStar(star: PrimaryBackup, out: Outbox): void {
   if (isPrimary(star)) decide(star, out)
-  else settle(star.replica, out)
+  else advance(star.replica, out)
 }
 
 function retire(star: PrimaryBackup, reason: string, out: Outbox): void {

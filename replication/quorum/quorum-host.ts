@@ -104,7 +104,7 @@ export class QuorumHost extends OutboxHost {
     this.#withLease = options.lease
     this.limits = checkLimits({ ...CHAIN_LIMITS, ...options.limits })
     this.procedures = options.procedures
-    this.#reads = new QuorumReads({ host: this, limits: this.limits })
+    this.#reads = new QuorumReads({ quorumHost: this, limits: this.limits })
     this.#snapshots = new StoreSnapshots(this.store, () => this.raft?.log.base.lastIndex ?? 0)
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),
@@ -208,7 +208,7 @@ export class QuorumHost extends OutboxHost {
     const state = metaOf(store)
     const recovered = RaftStorage.recover({
       log: this.#log,
-      place: `the log of ${this.chain}`,
+      where: `the log of ${this.chain}`,
       records: torso ? found.filter(({ type }) => type === RECORD_TYPES['hard-state']) : found,
       snapshot: state,
     })
@@ -282,11 +282,11 @@ export class QuorumHost extends OutboxHost {
     }
   }
 
-  #stepped(run: (host: RaftHost) => void): void {
-    const host = this.#raftHost
-    if (host === null || this.#failed) return
-    run(host)
-    this.#lease.observe(host.raft, this.#nowMs)
+  #stepped(run: (raftHost: RaftHost) => void): void {
+    const raftHost = this.#raftHost
+    if (raftHost === null || this.#failed) return
+    run(raftHost)
+    this.#lease.observe(raftHost.raft, this.#nowMs)
   }
 
   /** Number of ticks by the clock, because timers may be early or late. */

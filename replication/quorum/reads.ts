@@ -36,12 +36,12 @@ type ReadEvent = Extract<ReplicaEvent, { type: 'read' }>
 export class QuorumReads {
   /** Counters with the names of a chain's: a question to the leader is a `versionQuery`. */
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0, barriers: 0, barrierReads: 0 }
-  readonly #host: ReadingHost
+  readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
   readonly #rounds = new ReadRounds()
 
-  constructor(options: { readonly host: ReadingHost; readonly limits: ChainLimits }) {
-    this.#host = options.host
+  constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
+    this.#quorumHost = options.quorumHost
     this.#limits = options.limits
   }
 
@@ -50,18 +50,18 @@ export class QuorumReads {
   }
 
   onRead({ request, command, options }: ReadEvent): void {
-    const host = this.#host
+    const quorumHost = this.#quorumHost
     const refusal = this.#refusal(command)
-    if (refusal !== null) return host.reply(request, refusal)
+    if (refusal !== null) return quorumHost.reply(request, refusal)
     if (this.#mayAnswerHere(options)) {
       this.counters.localReads++
-      return host.reply(request, this.#answer(command))
+      return quorumHost.reply(request, this.#answer(command))
     }
-    this.#rounds.add({ request, command, since: host.nowMs })
+    this.#rounds.add({ request, command, since: quorumHost.nowMs })
   }
 
   #refusal(command: ReadCommand): Failure | null {
-    if (this.#host.raft === null)
+    if (this.#quorumHost.raft === null)
       return failure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
     if (this.#rounds.count >= this.#limits.waitingReadsMax)
       return failure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
@@ -73,7 +73,7 @@ export class QuorumReads {
    * what the client has seen.
    */
   #mayAnswerHere({ consistency, atLeast }: ReadOptions): boolean {
-    const { nowMs, heardAtMs, store } = this.#host
+    const { nowMs, heardAtMs, store } = this.#quorumHost
     switch (consistency.type) {
       case 'strong':
         return this.#leads()
@@ -91,7 +91,7 @@ export class QuorumReads {
 
   /** Whether it leads under its lease, and knows what earlier leaders have committed (Raft §8). */
   #leads(): boolean {
-    const { raft, nowMs, leaseUntilMs } = this.#host
+    const { raft, nowMs, leaseUntilMs } = this.#quorumHost
     return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
   }
 
@@ -107,7 +107,7 @@ export class QuorumReads {
     const reads = this.#rounds.ready(id)
     this.counters.versionQueryReads += reads.length
     for (const { request, command } of reads)
-      if (this.#host.isWanted(request)) this.#host.reply(request, this.#answer(command))
+      if (this.#quorumHost.isWanted(request)) this.#quorumHost.reply(request, this.#answer(command))
   }
 
   onRefused(id: ReadId): void {
@@ -115,8 +115,8 @@ export class QuorumReads {
   }
 
   retry(): void {
-    const { nowMs } = this.#host
-    const late = this.#rounds.retry(nowMs, (request) => this.#host.isWanted(request))
+    const { nowMs } = this.#quorumHost
+    const late = this.#rounds.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
     this.#fail(late, failure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
   }
 
@@ -125,11 +125,11 @@ export class QuorumReads {
   }
 
   #fail(reads: readonly WaitingRead[], why: Failure): void {
-    for (const { request } of reads) this.#host.reply(request, why)
+    for (const { request } of reads) this.#quorumHost.reply(request, why)
   }
 
   #answer(command: ReadCommand): ReadResult | Failure {
-    const { store } = this.#host
+    const { store } = this.#quorumHost
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
@@ -141,7 +141,7 @@ export class QuorumReads {
       })
       return { type: 'page', keys: items.map(({ key }) => key), values: items, more, committed: true, at }
     }
-    if (command.type === 'call') return answerCall(command, this.#host, at)
+    if (command.type === 'call') return answerCall(command, this.#quorumHost, at)
     const values: (Versioned | null)[] = []
     let bytes = 0
     for (const key of command.keys) {

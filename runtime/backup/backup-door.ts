@@ -98,18 +98,18 @@ function begin(
   clusterId: string,
   name: string,
 ): { head: Required<ChainHead>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
-  const host = server.hosted(asChainId(name))
-  if (host === null) return `${server.id} has no replica of the chain "${name}"`
-  const { serving, leaving, receivingSnapshot, holdsForeign } = host.status
+  const hosted = server.hosted(asChainId(name))
+  if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
+  const { serving, leaving, receivingSnapshot, holdsForeign } = hosted.status
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
   // The other chain may have the slots already, and may have acknowledged writes in them.
-  const replica = server.replica(host.chain)
+  const replica = server.replica(hosted.chain)
   if (replica !== null && newestGiven(replica) !== null) return `${name} is handing slots over; try again`
-  const snapshot = host.store.openSnapshot()
+  const snapshot = hosted.store.openSnapshot()
   if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
   const { epoch, seq } = snapshot.applied
-  const slots = host.config?.slots ?? []
+  const slots = hosted.config?.slots ?? []
   return {
     head: { chain: name, clusterId, server: server.id, epoch, seq, keys: snapshot.keyCount, slots },
     snapshot,

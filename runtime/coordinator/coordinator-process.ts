@@ -58,7 +58,7 @@ export async function startCoordinatorProcess(
   checkNodeName('cluster', options.clusterName)
   checkTransport(options.transport)
   ownMember(options) // before a directory is made for a member that is none
-  const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, log: logger })
+  const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   let failure: Error | null = null
   const tls = NodeTls.of(options.tls ?? null, logger)

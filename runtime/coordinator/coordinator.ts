@@ -1,5 +1,6 @@
 /**
- * A member of the coordinator ensemble in a process of its own: gives `Member` its files, sockets and clocks.
+ * A member of the coordinator ensemble in a process of its own: gives `CoordinatorMember` its files, sockets
+ * and clocks.
  */
 import { join } from 'node:path'
 import { nodeTimers } from '../../client/node-timers.ts'
@@ -14,13 +15,13 @@ import { closedLines } from '../closed-lines.ts'
 import { DoorListener } from '../doors/zookeeper/listener.ts'
 import { LatencyHistogram } from '../latency.ts'
 import type { Wal } from '../storage/wal/wal.ts'
-import { hostFacts } from './host-facts.ts'
-import { Member } from './member.ts'
+import { CoordinatorMember } from './member.ts'
 import { addressesOf } from './member-addresses.ts'
 import type { MemberPorts, PeerPort } from './member-ports.ts'
 import { type CoordinatorOptions, ownMember } from './options.ts'
 import { PeerLinks } from './peer-links.ts'
 import { decodeBody } from './peer-messages.ts'
+import { processFactsOf } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SECRETS } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
@@ -54,21 +55,21 @@ export interface Coordinator {
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
   ownMember(options) // before anything is made for a member that is none
-  const host = new MemberHost(options)
+  const coordinator = new MemberHost(options)
   try {
-    await host.start()
+    await coordinator.start()
   } catch (error) {
-    await host.stop({ handOver: false })
+    await coordinator.stop({ handOver: false })
     throw error
   }
-  return host
+  return coordinator
 }
 
 class MemberHost implements Coordinator {
   readonly syncTimes = new LatencyHistogram()
   readonly #options: CoordinatorOptions
   readonly #snapshots: SnapshotFiles
-  #member: Member | null = null
+  #member: CoordinatorMember | null = null
   #wal: Wal | null = null
   #transport: Transport | null = null
   #links: PeerLinks | null = null
@@ -123,7 +124,7 @@ class MemberHost implements Coordinator {
     logger.info({ client: this.#clientAddress, peer: this.#peerAddress, snapshot: lastIndex }, 'started')
   }
 
-  #recover(): Member {
+  #recover(): CoordinatorMember {
     const { id, data, fsync = 'sync', logger } = this.#options
     const snapshot = this.#snapshots.load()
     const { storage, stored, wal } = openRaftWal(
@@ -140,10 +141,10 @@ class MemberHost implements Coordinator {
     this.#wal = wal
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
-    return new Member(this.#options, this.#ports, { storage, stored, snapshot })
+    return new CoordinatorMember(this.#options, this.#ports, { storage, stored, snapshot })
   }
 
-  async #openPeers(member: Member): Promise<void> {
+  async #openPeers(member: CoordinatorMember): Promise<void> {
     const {
       id,
       clusterName,
@@ -197,7 +198,7 @@ class MemberHost implements Coordinator {
         this.#snapshotting = this.#snapshots.write(meta, parts).then(() => done(null), done)
       },
       logger,
-      host: hostFacts(this.#options, () => this.#clientAddress?.port ?? 0),
+      processFacts: processFactsOf(this.#options, () => this.#clientAddress?.port ?? 0),
       onFailure: (error) => this.#onFailure(error),
     }
   }

@@ -10,15 +10,15 @@ const HAND_OVER_LOOK_MS = 5
  *
  * @param done - called, perhaps at once, when another member leads, or none could take over in a second.
  */
-export function handOver(host: RaftHost, timers: Timers, done: () => void): void {
-  const { role, voters } = host.raft
+export function handOver(raftHost: RaftHost, timers: Timers, done: () => void): void {
+  const { role, voters } = raftHost.raft
   const others = role.type === 'leader' ? [...role.progress] : []
   const [best] = others.filter(([id]) => voters.includes(id)).sort(([, a], [, b]) => b.match - a.match)
-  if (best === undefined || host.isStopped) return done()
-  host.step({ type: 'transfer-leadership', to: best[0] })
+  if (best === undefined || raftHost.isStopped) return done()
+  raftHost.step({ type: 'transfer-leadership', to: best[0] })
   const untilMs = timers.nowMs() + HAND_OVER_MS
   const looks = timers.every(HAND_OVER_LOOK_MS, () => {
-    if (host.raft.role.type === 'leader' && timers.nowMs() < untilMs) return
+    if (raftHost.raft.role.type === 'leader' && timers.nowMs() < untilMs) return
     looks.cancel()
     done()
   })

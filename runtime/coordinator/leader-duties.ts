@@ -24,7 +24,7 @@ interface LeaderParts {
   readonly machine: StateMachine
   readonly sessions: SessionKeeper
   readonly forwarder: Forwarder
-  readonly host: RaftHost
+  readonly raftHost: RaftHost
 }
 
 export class LeaderDuties {
@@ -43,9 +43,9 @@ export class LeaderDuties {
 
   onTick(nowMs: number): void {
     this.#expiryDue = true
-    const { settings, ports, machine, forwarder, host } = this.#parts
+    const { settings, ports, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
-    if (host.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
+    if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
     this.#reapedMs = nowMs
     forwarder.reap(overduePaths(machine.tree, ports.wallMs(), LIMITS.reapedPerCheckMax))
   }
@@ -62,8 +62,8 @@ export class LeaderDuties {
 
   /** The first leader draws the secret that all members share. */
   #foundEnsemble(): void {
-    const { machine, ports, forwarder, host } = this.#parts
-    const { role, commit, term } = host.raft
+    const { machine, ports, forwarder, raftHost } = this.#parts
+    const { role, commit, term } = raftHost.raft
     if (machine.ensemble !== null || role.type !== 'leader') return
     // Once its own first entry is committed, a leader knows whether an earlier one has founded the ensemble.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
@@ -72,15 +72,15 @@ export class LeaderDuties {
   }
 
   #changeMembers(nowMs: number): void {
-    const { settings, machine, forwarder, host } = this.#parts
-    const { role, commit, memberships } = host.raft
+    const { settings, machine, forwarder, raftHost } = this.#parts
+    const { role, commit, memberships } = raftHost.raft
     if (role.type !== 'leader') return
     if (newestOf(memberships).index === 0) {
-      if (commit >= role.noopIndex) host.changeMembership(settings.members.map(foundingRow))
+      if (commit >= role.noopIndex) raftHost.changeMembership(settings.members.map(foundingRow))
       return
     }
-    const step = this.#reconfigurer.next(host.raft, machine.tree.reconfig, nowMs)
-    if (step?.type === 'change') host.changeMembership(step.members)
+    const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
+    if (step?.type === 'change') raftHost.changeMembership(step.members)
     else if (step !== null) forwarder.abandonReconfig()
   }
 }

@@ -5,7 +5,7 @@ import type { Rng } from '../../coordinator/raft/events.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { MemberRow } from '../../coordinator/raft/membership.ts'
 import type { Timers } from '../../protocol/timers.ts'
-import type { HostFacts } from '../doors/zookeeper/server-sight.ts'
+import type { ProcessFacts } from '../doors/zookeeper/server-sight.ts'
 import type { Logger } from '../logger.ts'
 import type { DataDirectory } from '../storage/data-directory.ts'
 import type { Secrets } from './ensemble.ts'
@@ -32,7 +32,7 @@ export interface MemberPorts {
   writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
   readonly logger: Logger
   /** Facts for the four-letter words. Default: nothing is known. */
-  readonly host?: HostFacts
+  readonly processFacts?: ProcessFacts
   /** This member takes part no longer, and says nothing more. Called once. */
   onFailure(error: Error): void
 }

@@ -23,7 +23,7 @@ import type { Timer } from '../../protocol/timers.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import { asError } from '../as-error.ts'
 import { type DoorServices, ZookeeperDoor } from '../doors/zookeeper/door.ts'
-import { NO_HOST } from '../doors/zookeeper/server-sight.ts'
+import { NO_PROCESS_FACTS } from '../doors/zookeeper/server-sight.ts'
 import { ConnectionNumbers } from './connection-numbers.ts'
 import { doorLimits } from './door-limits.ts'
 import type { Ensemble } from './ensemble.ts'
@@ -44,7 +44,7 @@ const TREE_BYTES_MAX = 512 * 1024 * 1024
 /** How often a member tells the leader which sessions it has heard. */
 const HEARD_MS = 100
 
-export class Member {
+export class CoordinatorMember {
   /** Takes the sockets of clients. */
   readonly door: ZookeeperDoor
   readonly #settings: MemberSettings
@@ -56,7 +56,7 @@ export class Member {
   readonly #numbers: ConnectionNumbers
   readonly #forwarder: Forwarder
   readonly #queue: RequestQueue
-  readonly #host: RaftHost
+  readonly #raftHost: RaftHost
   readonly #duties: LeaderDuties
   readonly #snapshots: SnapshotTaker
   #learnt: Raft['memberships'] | null = null
@@ -104,7 +104,7 @@ export class Member {
       logger: ports.logger,
       services: this.#doorServices,
     })
-    this.#host = new RaftHost({
+    this.#raftHost = new RaftHost({
       self: this.#self,
       voters: settings.joins ? [] : settings.members.map(({ id }) => asMemberId(id)),
       membership: this.#machine.membership,
@@ -121,13 +121,13 @@ export class Member {
       machine: this.#machine,
       sessions: this.#sessions,
       forwarder: this.#forwarder,
-      host: this.#host,
+      raftHost: this.#raftHost,
     })
     this.#snapshots = new SnapshotTaker({
       settings,
       ports,
       machine: this.#machine,
-      taken: (meta) => this.#host.onCompacted(meta),
+      taken: (meta) => this.#raftHost.onCompacted(meta),
       failed: (error) => this.fail(error),
     })
   }
@@ -169,7 +169,7 @@ export class Member {
   #onPeerMessage(from: MemberId, message: PeerMessage): void {
     switch (message.type) {
       case 'raft':
-        this.#host.step({ type: 'message', from, message: message.message })
+        this.#raftHost.step({ type: 'message', from, message: message.message })
         break
       case 'forward':
         this.#forwarder.onForwarded(from, message.command)
@@ -192,12 +192,12 @@ export class Member {
 
   /** The storage reports: every write up to this one would survive a power cut. */
   onDurable(write: WriteId): void {
-    this.#host.onDurable(write)
+    this.#raftHost.onDurable(write)
   }
 
   #onTick(): void {
-    this.#host.step({ type: 'tick' })
-    for (const id of this.#refusedReads.splice(0)) this.#host.askRead(id)
+    this.#raftHost.step({ type: 'tick' })
+    for (const id of this.#refusedReads.splice(0)) this.#raftHost.askRead(id)
     this.#forwarder.repeatOpenings()
     const nowMs = this.#nowMs
     if (nowMs - this.#saidHeardMs >= HEARD_MS) {
@@ -246,8 +246,8 @@ export class Member {
     if (this.#stopped) return
     this.#endsTurn = true
     this.#duties.onTurnEnd(this.#nowMs)
-    this.#host.propose(this.#forwarder.takeProposals())
-    this.#host.endTurn()
+    this.#raftHost.propose(this.#forwarder.takeProposals())
+    this.#raftHost.endTurn()
     this.#snapshots.takeIfDue()
     this.#learnMembers()
     this.#endsTurn = false
@@ -355,7 +355,7 @@ export class Member {
 
   readonly #queueOutbox: QueueOutbox = {
     forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
-    askReadIndex: (token) => this.#host.askRead(asReadId(token)),
+    askReadIndex: (token) => this.#raftHost.askRead(asReadId(token)),
     connected: (connection, session, timeoutMs) => this.door.connected(connection, session, timeoutMs),
     refused: (connection) => this.door.refused(connection),
     reply: (connection, xid, zxid, err, response) => this.door.reply(connection, xid, zxid, err, response),
@@ -385,7 +385,7 @@ export class Member {
     isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
     sight: () => ({
       facts: factsIn(this.#sight),
-      host: this.#ports.host ?? NO_HOST,
+      processFacts: this.#ports.processFacts ?? NO_PROCESS_FACTS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
       wallOffsetMs: this.#ports.wallMs() - this.#nowMs,
@@ -423,7 +423,7 @@ export class Member {
   // What others may look at, and must not change.
 
   get raft(): Raft {
-    return this.#host.raft
+    return this.#raftHost.raft
   }
 
   /** A snapshot from the leader replaces this object. */
@@ -478,7 +478,7 @@ export class Member {
 
   /** A leader lets another member take over. `done` is called when that leads, or after a second. */
   handOver(done: () => void): void {
-    handOver(this.#host, this.#ports.timers, done)
+    handOver(this.#raftHost, this.#ports.timers, done)
     this.#touched()
   }
 
@@ -491,7 +491,7 @@ export class Member {
 
   #end(): void {
     this.#ticker?.cancel()
-    this.#host.stop()
+    this.#raftHost.stop()
     this.#snapshots.stop()
     this.door.stop()
   }

@@ -32,7 +32,7 @@ interface Mark {
 
 export class RaftStorage {
   readonly #log: RecordLog
-  readonly #place: string
+  readonly #where: string
   #hardState: HardState = EMPTY_HARD_STATE
   /**
    * Runs of entries, in ascending order. The first one above the snapshot tells which part of the write-ahead
@@ -44,9 +44,9 @@ export class RaftStorage {
   /** The entries to drop once the records that replace them are durable. */
   #drop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
-  private constructor(log: RecordLog, place: string) {
+  private constructor(log: RecordLog, where: string) {
     this.#log = log
-    this.#place = place
+    this.#where = where
   }
 
   /**
@@ -60,11 +60,11 @@ export class RaftStorage {
    */
   static recover(options: {
     readonly log: RecordLog
-    readonly place: string
+    readonly where: string
     readonly records: Iterable<WalRecord>
     readonly snapshot: SnapshotMeta
   }): { storage: RaftStorage; stored: StoredRaft } {
-    const storage = new RaftStorage(options.log, options.place)
+    const storage = new RaftStorage(options.log, options.where)
     return { storage, stored: storage.#recover(options.records, options.snapshot) }
   }
 
@@ -112,7 +112,7 @@ export class RaftStorage {
   }
 
   #corrupt(position: number, what: string): WalCorruptError {
-    return new WalCorruptError(this.#place, position, what)
+    return new WalCorruptError(this.#where, position, what)
   }
 
   /** One record of the core: hard state, truncation, entries, in this order. */

@@ -35,8 +35,8 @@ export function openRaftWal(
     ...walOptions,
     onDurable: (position) => storage?.onDurable(position, onDurable),
   })
-  const { directory: place } = options
-  const recovered = RaftStorage.recover({ log: wal, place, records: replay(), snapshot: newestSnapshot })
+  const { directory: where } = options
+  const recovered = RaftStorage.recover({ log: wal, where, records: replay(), snapshot: newestSnapshot })
   storage = recovered.storage
   return { ...recovered, wal }
 }

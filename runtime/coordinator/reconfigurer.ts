@@ -48,7 +48,7 @@ export class Reconfigurer {
       this.#wanted = null
       this.#retires = null
       this.#rounds.clear()
-      return role.type === 'leader' && isSettled(raft, role) ? this.#correction(current) : null
+      return role.type === 'leader' && isSteady(raft, role) ? this.#correction(current) : null
     }
     if (this.#wanted !== wanted) {
       this.#wanted = wanted
@@ -56,7 +56,7 @@ export class Reconfigurer {
       this.#abandoned = false
     }
     if (this.#abandoned) return null
-    if (!isSettled(raft, role)) return null
+    if (!isSteady(raft, role)) return null
     const goal = (rowsIn(wanted) ?? []).map((row) => memberRowOf(row, current.members))
     const step = this.#step(raft, role, { goal, now: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
@@ -124,7 +124,7 @@ export class Reconfigurer {
 }
 
 /** Whether the last change is committed, so that the next one may begin. */
-const isSettled = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader): boolean =>
+const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader): boolean =>
   newestOf(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**

@@ -116,7 +116,7 @@ const DONE = Promise.resolve()
 export class ManagerLoop implements Manager {
   readonly #options: ManagerOptions
   readonly #ports: ManagerPorts
-  readonly #log: ManagerPorts['logger']
+  readonly #logger: ManagerPorts['logger']
   #client: CoordinatorClient
   readonly #done: Promise<void>
   #term: Term | null = null
@@ -134,7 +134,7 @@ export class ManagerLoop implements Manager {
   constructor(options: ManagerOptions, ports: ManagerPorts) {
     this.#options = options
     this.#ports = ports
-    this.#log = ports.logger
+    this.#logger = ports.logger
     this.#pace = new Pace(ports.timers)
     this.#client = this.#openSession()
     // Coordinator errors end a round. Anything else is a bug, an invariant's violation above all.
@@ -175,7 +175,7 @@ export class ManagerLoop implements Manager {
   #onState(state: CoordinatorState): void {
     if (state !== 'connected') this.#isBehind = true
     if (state === 'expired') {
-      if (this.#term?.office) this.#log.warn('the session expired: no longer the manager')
+      if (this.#term?.office) this.#logger.warn('the session expired: no longer the manager')
       this.#term = null
     }
     this.#pace.wakeUp()
@@ -200,7 +200,7 @@ export class ManagerLoop implements Manager {
           `the coordinators refuse it: ${error.message}. Whoever created that znode gave it to others: start this manager with the cluster's --secret-file`,
         )
       if (error.code === 'QUOTA_EXCEEDED') await this.#onQuotaExceeded(error)
-      this.#log.debug({ error: error.message }, 'the round was cut short')
+      this.#logger.debug({ error: error.message }, 'the round was cut short')
       return 'time passes'
     }
   }
@@ -225,7 +225,7 @@ export class ManagerLoop implements Manager {
     if (!cluster) return 'time passes'
     if (term !== this.#term) return 'time passes'
     if (!term.candidacy.leads()) {
-      if (term.office) this.#log.warn('another candidate leads: no longer the manager')
+      if (term.office) this.#logger.warn('another candidate leads: no longer the manager')
       term.office = null
       term.notes = null
       this.#waiting = []
@@ -237,7 +237,7 @@ export class ManagerLoop implements Manager {
       this.#isBehind = true
       const state = newPlannerState(this.#options.limits)
       term.office = { electedAtMs: this.#ports.timers.nowMs(), state }
-      this.#log.info({ name: this.#options.name }, 'elected: this is the manager now')
+      this.#logger.info({ name: this.#options.name }, 'elected: this is the manager now')
     }
     await this.#closeTree(term)
     return await this.#planAndWrite(term, term.office, cluster)
@@ -251,12 +251,12 @@ export class ManagerLoop implements Manager {
     await this.#guardQuota(treeAcl)
     term.isTreeClosed = true
     if (closed > 0)
-      this.#log.warn(
+      this.#logger.warn(
         { znodes: closed },
         `${closed} znodes below /catenary were open to others: from now on only who has the cluster's secret may read or write them`,
       )
     if (refused.length > 0)
-      this.#log.error(
+      this.#logger.error(
         { znodes: refused.slice(0, REFUSED_SHOWN) },
         `${refused.length} znodes below /catenary have access lists that keep the cluster out: correct or delete them`,
       )
@@ -265,7 +265,7 @@ export class ManagerLoop implements Manager {
   async #guardQuota(treeAcl: readonly Acl[]): Promise<void> {
     const { isGuarded, deleted } = await guardQuota(this.#client, treeAcl)
     if (deleted.length > 0)
-      this.#log.warn(
+      this.#logger.warn(
         { znodes: deleted },
         `somebody had set a quota on /catenary, which could stop the cluster: it has been deleted from ${CLUSTER_QUOTA}`,
       )
@@ -324,7 +324,7 @@ export class ManagerLoop implements Manager {
   async #createCluster(term: Term): Promise<FoundCluster | null> {
     const mine: ClusterOptions = { clusterId: this.#ports.newClusterId(), ...this.#options.options }
     if (await createCluster(this.#client, mine))
-      this.#log.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
+      this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
     return await this.#findCluster(term)
   }
 
@@ -394,7 +394,7 @@ export class ManagerLoop implements Manager {
       await this.#client.multi(stepsOf(proposal, cluster))
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
-      this.#log.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
+      this.#logger.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
       return
     }
     this.#changes += 1
@@ -403,8 +403,8 @@ export class ManagerLoop implements Manager {
       ({ server, serving, leaving }) => `${server}${serving ? '' : '*'}${leaving ? '-' : ''}`,
     )
     const fields = { chain, epoch: config.epoch, step, members, joining: config.joining?.server ?? null }
-    if (step === 'reset') this.#log.error(fields, reason)
-    else this.#log.info(fields, reason)
+    if (step === 'reset') this.#logger.error(fields, reason)
+    else this.#logger.info(fields, reason)
   }
 
   /**
@@ -425,22 +425,22 @@ export class ManagerLoop implements Manager {
   }
 
   async #refuseReset({ chain, reason }: ChainNote): Promise<void> {
-    this.#log.error({ chain }, `refused: ${reason}`)
+    this.#logger.error({ chain }, `refused: ${reason}`)
     await this.#delete(resetPath(chain))
   }
 
   async #endMove({ chain, reason }: ChainNote): Promise<void> {
-    this.#log.info({ chain }, `the order to move the head has ended: ${reason}`)
+    this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
     await this.#delete(headOrderPath(chain))
   }
 
   async #endOrder({ name, to, slots }: SlotOrder): Promise<void> {
-    this.#log.info({ chain: to }, `the order to move slots ${rangesText(slots)} to ${to} has ended`)
+    this.#logger.info({ chain: to }, `the order to move slots ${rangesText(slots)} to ${to} has ended`)
     await this.#delete(slotOrderPath(name))
   }
 
   async #endBalance(): Promise<void> {
-    this.#log.info('the work of the servers is as even as it can be')
+    this.#logger.info('the work of the servers is as even as it can be')
     await this.#delete(BALANCE_ORDER_PATH)
   }
 
@@ -454,7 +454,7 @@ export class ManagerLoop implements Manager {
 
   /** Logs a problem once, not four times a second. */
   #complain(problem: string): void {
-    if (problem !== this.#problem) this.#log.error(problem)
+    if (problem !== this.#problem) this.#logger.error(problem)
     this.#problem = problem
   }
 
@@ -462,7 +462,7 @@ export class ManagerLoop implements Manager {
   #tell({ waiting, misplaced }: Pick<Plan, 'waiting' | 'misplaced'>): void {
     const told = new Set([...this.#waiting, ...this.#misplaced].map(({ reason }) => reason))
     for (const { chain, reason } of [...waiting, ...misplaced])
-      if (!told.has(reason)) this.#log.warn({ chain }, reason)
+      if (!told.has(reason)) this.#logger.warn({ chain }, reason)
     this.#waiting = waiting
     this.#misplaced = misplaced
   }

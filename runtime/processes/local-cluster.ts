@@ -16,7 +16,7 @@ import { LocalProcess } from './local-process.ts'
 import { NODE_ARGS } from './node-args.ts'
 
 /** The host on which a process runs, as the others and the parent dial it. */
-export interface LocalPlace {
+export interface LocalSite {
   readonly host: string
   /** The command that starts the program there (see `LocalProcess`). */
   readonly launcher: readonly string[]
@@ -57,7 +57,7 @@ export interface LocalClusterOptions {
    */
   readonly secret?: string
   /** Default: all of them on 127.0.0.1. */
-  readonly place?: (name: string) => LocalPlace
+  readonly site?: (name: string) => LocalSite
 }
 
 export interface ServerStatus {
@@ -92,7 +92,7 @@ interface Ports {
 }
 
 const SECRET_FILE = 'cluster.secret'
-const LOOPBACK: LocalPlace = { host: '127.0.0.1', launcher: [] }
+const LOOPBACK: LocalSite = { host: '127.0.0.1', launcher: [] }
 
 export class LocalCluster {
   readonly options: LocalClusterOptions
@@ -136,7 +136,7 @@ export class LocalCluster {
   }
 
   host(name: string): string {
-    return (this.options.place?.(name) ?? LOOPBACK).host
+    return (this.options.site?.(name) ?? LOOPBACK).host
   }
 
   /** Returns `host:port` for clients: a server's native port, or a coordinator's ZooKeeper port. */
@@ -312,13 +312,13 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
     ]),
   )
   const port = (name: string) => ports.get(name)?.main ?? 0
-  const place = options.place ?? (() => LOOPBACK)
+  const site = options.site ?? (() => LOOPBACK)
   const ensemble = names.coordinators
-    .map((name) => `${name}=${hostText(place(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
+    .map((name) => `${name}=${hostText(site(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
     .join(',')
   const addresses =
     options.ensemble?.addresses ??
-    names.coordinators.map((name) => addressText({ host: place(name).host, port: port(name) }))
+    names.coordinators.map((name) => addressText({ host: site(name).host, port: port(name) }))
   const client = addresses.join(',')
   const env = environmentOf(options)
   const shape = shapeArguments(options, sessionTimeoutMs)
@@ -326,7 +326,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
     new LocalProcess({
       name,
       entry,
-      launcher: place(name).launcher,
+      launcher: site(name).launcher,
       args: [kind, ...args, '--log-level', logLevel],
       nodeArgs: NODE_ARGS[kind],
       env,
@@ -345,7 +345,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
   const servers = names.servers.map((name) =>
     make(name, 'server', [
       ...['--id', name, '--data', join(directory, name), '--port', String(port(name))],
-      ...['--host', place(name).host],
+      ...['--host', site(name).host],
       ...['--http-port', String(ports.get(name)?.http), '--coordinator', client],
       ...['--session-timeout', String(sessionTimeoutMs)],
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
@@ -379,7 +379,7 @@ function environmentOf(options: LocalClusterOptions) {
     CATENARY_TRANSPORT: transport,
     ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
     // The caller chose these places, and so also who can reach them.
-    ...(options.secret === undefined && options.place !== undefined && { CATENARY_INSECURE: 'true' }),
+    ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
   }
 }
 

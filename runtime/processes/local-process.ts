@@ -55,14 +55,14 @@ export class LocalProcess {
     return this.isRunning && !this.#paused
   }
 
-  get log(): string {
+  get output(): string {
     return readFileSync(this.#logFile, 'utf8')
   }
 
   /** Starts the process, also a second time. Its output is appended to its log file. */
   start(): void {
     if (this.#child !== null) return
-    const log = openSync(this.#logFile, 'a', 0o600)
+    const descriptor = openSync(this.#logFile, 'a', 0o600)
     // The channel only exists to be closed, so that the child notices when its parent is gone.
     const [program = process.execPath, ...words] = [
       ...this.#launcher,
@@ -72,10 +72,10 @@ export class LocalProcess {
       ...this.#args,
     ]
     const child = spawn(program, words, {
-      stdio: ['ignore', log, log, 'ipc'],
+      stdio: ['ignore', descriptor, descriptor, 'ipc'],
       env: { ...inherited(), ...this.#env },
     })
-    closeSync(log)
+    closeSync(descriptor)
     this.#child = child
     this.#paused = false
     running.add(child)

@@ -44,7 +44,7 @@ export function guardOf({ secret, former = null, tls, logger }: GuardOptions): G
   const tree = treeAccess(secret, former)
   const users = new Users(logger)
   if (secret !== null) {
-    const logins = new Logins({ users, memberPassword: secret.httpPassword, log: logger })
+    const logins = new Logins({ users, memberPassword: secret.httpPassword, logger })
     return { tree, users, logins, certificates: null }
   }
   if (tls?.mutual !== true) return { tree, users: null, logins: null, certificates: null }

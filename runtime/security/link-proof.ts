@@ -48,9 +48,9 @@ export function linkProof(secret: LinkSecret, users: UserDirectory | null): Link
 }
 
 /** Warns that the broker decides about access if it carries the links. */
-export function noteBroker(transport: string, log: Logger): void {
+export function noteBroker(transport: string, logger: Logger): void {
   if (transport !== 'tcp')
-    log.warn(
+    logger.warn(
       {},
       'over nats the links of this process prove nothing: who may speak for a server is for the accounts of the broker to decide. The secret protects the other doors',
     )

@@ -49,7 +49,7 @@ interface LoginsOptions {
   readonly users: UserDirectory
   /** The password of the user `member`, as which processes of the cluster log in. */
   readonly memberPassword: string
-  readonly log: Logger
+  readonly logger: Logger
   /** Default: 1000. */
   readonly refusalMs?: number
 }
@@ -136,9 +136,9 @@ export class Logins {
     this.#wrong.set(network, wrong + 1)
     const [oldest] = this.#wrong.keys()
     if (this.#wrong.size > WRONG_NETWORKS_MAX && oldest !== undefined) this.#wrong.delete(oldest)
-    const { log, refusalMs = REFUSAL_MS } = this.#options
+    const { logger, refusalMs = REFUSAL_MS } = this.#options
     const { name, remote, door } = claim
-    log.warn(
+    logger.warn(
       { user: name.slice(0, NAME_SHOWN), remote, door },
       'login refused: no such user, or not his password',
     )

@@ -33,7 +33,7 @@ const WARN_DAYS = 14
 export class NodeTls implements ListenerTls {
   readonly mutual: boolean
   readonly #files: TlsFiles
-  readonly #log: Logger
+  readonly #logger: Logger
   readonly #servers = new Set<TlsServer>()
   readonly #daily: NodeJS.Timeout
   #reliesOnUnit = false
@@ -44,19 +44,19 @@ export class NodeTls implements ListenerTls {
    * @throws a file cannot be read, the key belongs to another certificate, or a certificate has expired. The
    * message says what to do.
    */
-  constructor(files: TlsFiles, log: Logger) {
+  constructor(files: TlsFiles, logger: Logger) {
     this.mutual = files.mutual
     this.#files = files
-    this.#log = log
+    this.#logger = logger
     this.#pem = this.#load()
     this.#warnOfExpiry()
     this.#daily = setInterval(() => this.#warnOfExpiry(), DAY_MS).unref()
   }
 
   /** Loads the files now and at every SIGHUP. Null: this process does not use TLS. */
-  static of(files: TlsFiles | null, log: Logger): NodeTls | null {
+  static of(files: TlsFiles | null, logger: Logger): NodeTls | null {
     if (files === null) return null
-    const tls = new NodeTls(files, log)
+    const tls = new NodeTls(files, logger)
     process.on('SIGHUP', tls.#onHangup)
     return tls
   }
@@ -97,7 +97,7 @@ export class NodeTls implements ListenerTls {
   /** Gives a listener newer certificates when there are some, and logs failed handshakes. */
   tend(server: TlsServer): void {
     this.#servers.add(server)
-    const refused = closedLines(this.#log, 'connection closed: no TLS')
+    const refused = closedLines(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
       refused(remoteText(socket), handshakeText(error, socket.authorizationError))
       socket.destroy()
@@ -115,11 +115,11 @@ export class NodeTls implements ListenerTls {
     try {
       this.#pem = this.#load()
       for (const server of this.#servers) server.setSecureContext(this.#contextOptions())
-      this.#log.info({ cert, until: this.#validTo }, 'certificates loaded again')
+      this.#logger.info({ cert, until: this.#validTo }, 'certificates loaded again')
       this.#warnOfExpiry()
     } catch (error) {
       const { message: reason } = error as Error
-      this.#log.error({ reason }, 'certificates not loaded again: going on with those from before')
+      this.#logger.error({ reason }, 'certificates not loaded again: going on with those from before')
     }
   }
 
@@ -155,7 +155,7 @@ export class NodeTls implements ListenerTls {
     const days = Math.floor((Date.parse(this.#validTo) - Date.now()) / DAY_MS)
     if (days >= WARN_DAYS) return
     const { cert } = this.#files
-    this.#log.warn(
+    this.#logger.warn(
       { cert, until: this.#validTo, days },
       'the certificate expires soon: replace it, then SIGHUP',
     )

@@ -43,7 +43,7 @@ class User implements Principal {
 type UserChange = 'grants' | 'gone'
 
 export class Users implements UserDirectory {
-  readonly #log: Logger
+  readonly #logger: Logger
   readonly #users = new Map<string, User>()
   readonly #watched = new Map<string, Stop>()
   /** Names whose znodes have not been read yet. */
@@ -52,8 +52,8 @@ export class Users implements UserDirectory {
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
   #stop: Stop = () => {}
 
-  constructor(log: Logger) {
-    this.#log = log
+  constructor(logger: Logger) {
+    this.#logger = logger
   }
 
   /** Finds the record that checks a user's password, and the rights of that user. */
@@ -92,7 +92,7 @@ export class Users implements UserDirectory {
 
   #onNames(client: CoordinatorClient, names: readonly string[]): void {
     if (names.length > USERS_MAX)
-      this.#log.error({ users: names.length }, `more than ${USERS_MAX} users: the last ones cannot log in`)
+      this.#logger.error({ users: names.length }, `more than ${USERS_MAX} users: the last ones cannot log in`)
     const known = new Set(names.slice(0, USERS_MAX))
     this.#hasNames = true
     for (const [name, stop] of this.#watched) {
@@ -118,7 +118,7 @@ export class Users implements UserDirectory {
   learn(name: string, json: string): void {
     const znode = problemOfName(name) === null ? userFromJson(json) : null
     if (znode === null) {
-      this.#log.error(
+      this.#logger.error(
         { znode: `${PATHS.users}/${name}` },
         `${PATHS.users}/${name} holds no user: nobody logs in by it; \`catenary user remove\` it, and add it again`,
       )

@@ -56,7 +56,7 @@ export class ClientDoor {
   /** Clients that have been sent the map in this turn. */
   readonly #redirected = new Set<string>()
   readonly #view: ClusterView
-  readonly #hosts: ReadonlyMap<ChainId, HostedReplica>
+  readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
   readonly #outgoing: Outgoing
   readonly #status: () => unknown
   readonly #beginDelegating: () => boolean
@@ -65,7 +65,7 @@ export class ClientDoor {
 
   constructor(options: {
     view: ClusterView
-    hosts: ReadonlyMap<ChainId, HostedReplica>
+    replicas: ReadonlyMap<ChainId, HostedReplica>
     outgoing: Outgoing
     status: () => unknown
     /** Called before a client may answer reads by itself. @returns whether it may. */
@@ -73,7 +73,7 @@ export class ClientDoor {
     slowHolders: SlowHolders
   }) {
     this.#view = options.view
-    this.#hosts = options.hosts
+    this.#replicas = options.replicas
     this.#outgoing = options.outgoing
     this.#status = options.status
     this.#beginDelegating = options.beginDelegating
@@ -96,8 +96,8 @@ export class ClientDoor {
     switch (message.type) {
       case 'read': {
         if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
-        const host = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
-        if (host === null) return
+        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        if (hosted === null) return
         const { options } = message
         // A client that does not know of moves could miss keys in a scan of all chains.
         const command =
@@ -106,22 +106,22 @@ export class ClientDoor {
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
         const delegates = message.delegate === true && this.#mayDelegate(client, principal, command)
-        host.step(delegates ? { ...event, holder: { client, call } } : event)
+        hosted.step(delegates ? { ...event, holder: { client, call } } : event)
         return
       }
       case 'write': {
-        const host = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
-        if (host === null) return
+        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        if (hosted === null) return
         const { identity, command } = message
         const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
-        host.step({ type: 'write', request, owner: ownerOf(principal), identity, command })
+        hosted.step({ type: 'write', request, owner: ownerOf(principal), identity, command })
         return
       }
       case 'changes': {
-        const host = this.#hostOf(client, call, message.chain, NO_KEYS)
-        if (host === null) return
+        const hosted = this.#hostOf(client, call, message.chain, NO_KEYS)
+        if (hosted === null) return
         const request = this.#pending.add(client, call, 0, 0, user)
-        host.step({ type: 'changes', request, command: { lastMove: 0, ...message.command } })
+        hosted.step({ type: 'changes', request, command: { lastMove: 0, ...message.command } })
         return
       }
       case 'map-request':
@@ -148,7 +148,7 @@ export class ClientDoor {
 
   #onReturned(client: string, { call, chain, key }: ClientMessage & { type: 'returned' }): void {
     this.#slowHolders.returned({ client, call })
-    this.#hosts.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
+    this.#replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
   }
 
   /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
@@ -180,8 +180,8 @@ export class ClientDoor {
   }
 
   #hostOf(client: string, call: number, chain: ChainId, keys: () => readonly Key[]): HostedReplica | null {
-    const host = this.#hosts.get(chain)
-    if (host === undefined) {
+    const hosted = this.#replicas.get(chain)
+    if (hosted === undefined) {
       this.#fail(client, call, {
         type: 'failure',
         code: 'WRONG_CHAIN',
@@ -197,7 +197,7 @@ export class ClientDoor {
       })
       return null
     }
-    return host
+    return hosted
   }
 
   /** Whether anybody waits for this answer. */

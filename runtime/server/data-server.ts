@@ -59,7 +59,7 @@ export class DataServer {
   readonly #options: DataServerOptions
   readonly #ports: DataServerPorts
   readonly #makeHost: MakeHost
-  readonly #hosts: HostedReplicas
+  readonly #replicas: HostedReplicas
   readonly #wal: ServerWal
   readonly #log: ChainLog
   readonly #turn: Turn
@@ -89,7 +89,7 @@ export class DataServer {
   constructor(options: DataServerOptions, ports: DataServerPorts) {
     this.id = options.id
     this.clock = ports.clock
-    this.#hosts = new HostedReplicas(ports.clock)
+    this.#replicas = new HostedReplicas(ports.clock)
     this.#options = options
     this.#ports = ports
     this.#shares = new LinkShares(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
@@ -100,12 +100,12 @@ export class DataServer {
     this.view = new ClusterView(READERS[replication], replication === 'craq' || replication === 'chain')
     this.view.clusterId = options.clusterId
     this.#configurations = new KnownConfigurations(this.view, ports.memory)
-    this.local = new LocalCalls(this.#hosts, this.view)
+    this.local = new LocalCalls(this.#replicas, this.view)
     this.doorTimes.set('redis', this.local.times)
     const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
     this.#door = new ClientDoor({
       view: this.view,
-      hosts: this.#hosts,
+      replicas: this.#replicas,
       outgoing: this.#outgoing,
       status: () => this.status(),
       beginDelegating: () => this.#beginDelegating(),
@@ -115,8 +115,8 @@ export class DataServer {
     if (ports.memory?.delegated === true) this.#delegatedUntilMs = ports.clock.nowMs() + delegationMs
     this.doorTimes.set('native', this.#door.times)
     const { wal, writer, records } = ports.openWal({
-      onDurable: () => this.#hosts.confirmDurable(this.#log),
-      mayBlock: () => !this.#hosts.haveReaders,
+      onDurable: () => this.#replicas.confirmDurable(this.#log),
+      mayBlock: () => !this.#replicas.haveReaders,
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
@@ -127,7 +127,7 @@ export class DataServer {
     this.doors = new DoorTalk({ self: this.id, view: this.view, outgoing: this.#outgoing, turn: this.#turn })
     this.incoming = new Incoming({
       clusterId: options.clusterId,
-      ...{ view: this.view, hosts: this.#hosts, clients: this.#door, doors: this.doors },
+      ...{ view: this.view, replicas: this.#replicas, clients: this.#door, doors: this.doors },
       ...{ fanOut: this.#fanOut, turn: this.#turn, logger: ports.logger },
       onStranger: (server) => options.onStranger?.(server),
     })
@@ -148,16 +148,16 @@ export class DataServer {
         this.#remove(chain)
         continue
       }
-      const host = this.#openHost(chain)
-      host.restore(byChain.get(chain) ?? [])
-      noteUnread(host, ports.logger)
+      const hosted = this.#openHost(chain)
+      hosted.restore(byChain.get(chain) ?? [])
+      noteUnread(hosted, ports.logger)
     }
   }
 
   /** Begins to take part. @param address - where peers and clients dial; null where names are enough. */
   listen(carrier: Carrier, address: Address | null): void {
     this.#outgoing.carrier = carrier
-    for (const chain of this.#hosts.keys()) carrier.hearAll?.(chain)
+    for (const chain of this.#replicas.keys()) carrier.hearAll?.(chain)
     this.#address = address
     this.#ticker = new Ticker(this.#ports.timers, tickMsOf(this.#options), () => this.#onTick())
   }
@@ -171,25 +171,25 @@ export class DataServer {
   }
 
   replica(chain: ChainId): Replica | null {
-    return this.#hosts.replica(chain)
+    return this.#replicas.replica(chain)
   }
 
   /** Returns how many keys clients see in a chain; null: it has no copy here. */
   keyCount(chain: ChainId): number | null {
-    return this.#hosts.keyCount(chain)
+    return this.#replicas.keyCount(chain)
   }
 
   /** Returns this server's copy of a chain, whichever protocol keeps it like the others. */
   hosted(chain: ChainId): HostedReplica | null {
-    return this.#hosts.get(chain) ?? null
+    return this.#replicas.get(chain) ?? null
   }
 
   #openHost(chain: ChainId): HostedReplica {
     const opened = this.#ports.openStore(chain, {
-      onFlushed: (applied, memberEpoch) => this.#hosts.get(chain)?.onStoreFlushed(applied, memberEpoch),
+      onFlushed: (applied, memberEpoch) => this.#replicas.get(chain)?.onStoreFlushed(applied, memberEpoch),
       onFailure: (error) => this.failStorage(error),
     })
-    const host = this.#makeHost({
+    const hosted = this.#makeHost({
       chain,
       self: this.id,
       incarnation: this.#incarnation,
@@ -199,13 +199,13 @@ export class DataServer {
       server: this.#parts,
     })
     this.#outgoing.carrier.hearAll?.(chain)
-    this.#hosts.add(host)
-    return host
+    this.#replicas.add(hosted)
+    return hosted
   }
 
   #openTurn(): Turn {
     return new Turn({
-      ...{ ports: this.#ports, hosts: this.#hosts, log: this.#log, durability: this.durability },
+      ...{ ports: this.#ports, replicas: this.#replicas, log: this.#log, durability: this.durability },
       ...{ shares: this.#shares, outgoing: this.#outgoing, door: this.#door, doorTimes: this.doorTimes },
       reconfigurations: this.#reconfigurations,
       remember: (config) => {
@@ -229,7 +229,7 @@ export class DataServer {
   /** Their receivers work on them in the next turn. */
   #deliverOwn(): void {
     for (const { chain, message } of this.#ownMessages.splice(0))
-      this.#hosts.stepChain(chain, { type: 'message', from: this.id, message })
+      this.#replicas.stepChain(chain, { type: 'message', from: this.id, message })
   }
 
   #obey(config: ChainConfig): void {
@@ -243,8 +243,8 @@ export class DataServer {
   /** Deletes the copy of a removed chain. If a crash interrupts that, the next start does it again. */
   #remove(chain: ChainId): void {
     if (!this.#configurations.isRemoved(chain)) return
-    const closed = this.#hosts.get(chain)?.store.close()
-    this.#hosts.delete(chain)
+    const closed = this.#replicas.get(chain)?.store.close()
+    this.#replicas.delete(chain)
     this.#log.forget(chain)
     if (closed === undefined) return this.#ports.deleteStore(chain)
     closed.then(() => this.#ports.deleteStore(chain)).catch((error) => this.failStorage(asError(error)))
@@ -253,7 +253,7 @@ export class DataServer {
   /** Whether clients may still answer reads on behalf of this server. */
   get isDelegating(): boolean {
     if (this.clock.nowMs() < this.#delegatedUntilMs) return true
-    return [...this.#hosts.keys()].some((chain) => (this.replica(chain)?.delegations.count ?? 0) > 0)
+    return [...this.#replicas.keys()].some((chain) => (this.replica(chain)?.delegations.count ?? 0) > 0)
   }
 
   /** Writes down that clients answer reads by themselves, because the next life has to wait for them. */
@@ -269,7 +269,8 @@ export class DataServer {
 
   #openFanOut(): ValueFanOut {
     // A timer may release what was held back, so the replica is told the time as well.
-    const late = (chain: ChainId, event: ReplicaEvent) => this.#closed || this.#hosts.stepChain(chain, event)
+    const late = (chain: ChainId, event: ReplicaEvent) =>
+      this.#closed || this.#replicas.stepChain(chain, event)
     return new ValueFanOut({
       self: this.id,
       minBytes: this.#options.fanOutBytes ?? Number.POSITIVE_INFINITY,
@@ -277,7 +278,7 @@ export class DataServer {
       replica: (chain) => this.replica(chain),
       send: (to, chain, message) => this.#outgoing.toServer(to, chain, message),
       sendToAll: (chain, message) => this.#outgoing.carrier.toAll?.(chain, message) ?? false,
-      deliver: (from, chain, message) => this.#hosts.get(chain)?.step({ type: 'message', from, message }),
+      deliver: (from, chain, message) => this.#replicas.get(chain)?.step({ type: 'message', from, message }),
       deliverLate: (from, chain, message) => late(chain, { type: 'message', from, message }),
       broke: (server, chain) => late(chain, { type: 'peer-down', server }),
     })
@@ -285,7 +286,7 @@ export class DataServer {
 
   /** Tells every replica what time it is, before something that has arrived is handled. */
   tellTime(): void {
-    this.local.times.arrived(this.#hosts.tellTime())
+    this.local.times.arrived(this.#replicas.tellTime())
   }
 
   /** The link to a server or client broke. Messages on the way may be lost. */
@@ -293,17 +294,17 @@ export class DataServer {
     const server = asServerId(peer)
     this.#door.onClientDown(peer)
     this.#fanOut.onDown(server)
-    this.#hosts.stepAll({ type: 'peer-down', server })
+    this.#replicas.stepAll({ type: 'peer-down', server })
   }
 
   #onTick(): 'idle' | 'busy' {
     this.#log.writeHints()
-    for (const { store } of this.#hosts.values()) store.settle()
+    for (const { store } of this.#replicas.values()) store.catchUp()
     this.#fanOut.tick()
-    this.#hosts.confirmDurable(this.#log) // also what was held back for a store that did not keep up
-    this.#hosts.stepAll({ type: 'tick' })
+    this.#replicas.confirmDurable(this.#log) // also what was held back for a store that did not keep up
+    this.#replicas.stepAll({ type: 'tick' })
     this.#reconfigurations.tick(this.clock.nowMs())
-    return this.#options.rests !== false && this.#hosts.areIdle ? 'idle' : 'busy'
+    return this.#options.rests !== false && this.#replicas.areIdle ? 'idle' : 'busy'
   }
 
   /**
@@ -320,12 +321,12 @@ export class DataServer {
     this.#turn.schedule() // requests may have waited for this configuration
     const part = config.members.some((m) => m.server === this.id) || config.joining?.server === this.id
     if (this.#configurations.isRemoved(config.chain)) return DONE
-    if (part && this.isFull && !this.#hosts.has(config.chain)) {
+    if (part && this.isFull && !this.#replicas.has(config.chain)) {
       this.#refuseForRoom(config)
       return DONE
     }
-    const host = this.#hosts.get(config.chain) ?? (part ? this.#tryOpenHost(config.chain) : null)
-    if (host !== null) this.#hosts.step(host, { type: 'config', config })
+    const hosted = this.#replicas.get(config.chain) ?? (part ? this.#tryOpenHost(config.chain) : null)
+    if (hosted !== null) this.#replicas.step(hosted, { type: 'config', config })
     else if (config.removed) this.#obey(config)
     return DONE
   }
@@ -365,7 +366,7 @@ export class DataServer {
 
   /** Extends the lease of the present session. @param untilMs - its new end, on this process's `clock`. */
   renewLease(untilMs: number): void {
-    this.#hosts.renewLease(asMillis(untilMs))
+    this.#replicas.renewLease(asMillis(untilMs))
   }
 
   /**
@@ -373,7 +374,7 @@ export class DataServer {
    * reads then go through the chain, and everything else goes on.
    */
   dropLease(): void {
-    this.#hosts.dropLease()
+    this.#replicas.dropLease()
   }
 
   /** Notes which other cluster the coordinators serve. Null: they serve ours. */
@@ -382,12 +383,12 @@ export class DataServer {
   }
 
   loseSession(): void {
-    this.#hosts.loseSession()
+    this.#replicas.loseSession()
   }
 
   beginLife(incarnation: Incarnation): void {
     this.#incarnation = incarnation
-    this.#hosts.beginLife(incarnation)
+    this.#replicas.beginLife(incarnation)
   }
 
   /** Leaves every chain, because this server can promise nothing. The process stays up to say why. */
@@ -395,7 +396,7 @@ export class DataServer {
     if (this.#storageError !== null || this.#closed) return
     this.#storageError = error
     this.#ports.logger.error({ err: error }, 'the disk failed: leaving every chain')
-    this.#hosts.stepAll({ type: 'storage-failed', reason: error.message })
+    this.#replicas.stepAll({ type: 'storage-failed', reason: error.message })
     this.#options.onStorageFailed(error)
   }
 
@@ -405,7 +406,7 @@ export class DataServer {
 
   /** The content of the data directory for each chain that this server has served. */
   get holds(): ServerRegistration['holds'] {
-    return this.#hosts.holds
+    return this.#replicas.holds
   }
 
   /** How many configurations of a chain this life has adopted. */
@@ -422,7 +423,7 @@ export class DataServer {
       otherCluster: this.#otherCluster,
       address: this.#address,
       httpPort: this.httpPort,
-      ...this.#hosts.leaseStatus,
+      ...this.#replicas.leaseStatus,
       pendingRequests: this.#door.pendingCount + this.local.count,
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
@@ -432,7 +433,7 @@ export class DataServer {
       ...this.#ports.resources(),
       cluster: this.#ports.memory?.options ?? null,
       configurations: this.#configurations.newest,
-      replicas: this.#hosts.statuses,
+      replicas: this.#replicas.statuses,
     }
   }
 
@@ -445,7 +446,7 @@ export class DataServer {
     this.#fanOut.close()
     this.#ticker?.cancel()
     await this.#outgoing.carrier.close()
-    if (this.#storageError === null) for (const { store } of this.#hosts.values()) await store.close()
+    if (this.#storageError === null) for (const { store } of this.#replicas.values()) await store.close()
     await this.#wal.close()
   }
 }

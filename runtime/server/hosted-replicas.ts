@@ -32,28 +32,28 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   tellTime(): Millis {
     const nowMs = asMillis(this.#clock.nowMs())
     const wallMs = asMillis(this.#clock.wallMs)
-    for (const host of this.values()) host.setClock(nowMs, wallMs)
+    for (const hosted of this.values()) hosted.setClock(nowMs, wallMs)
     return nowMs
   }
 
   /** Gives one replica an event that came in no batch, and the time with it. */
-  step(host: HostedReplica, event: ReplicaEvent): void {
+  step(hosted: HostedReplica, event: ReplicaEvent): void {
     const nowMs = asMillis(this.#clock.nowMs())
-    host.setClock(nowMs, asMillis(this.#clock.wallMs))
-    host.step(event)
+    hosted.setClock(nowMs, asMillis(this.#clock.wallMs))
+    hosted.step(event)
   }
 
   /** Gives an event to the replica of a chain, if there is one here. */
   stepChain(chain: ChainId, event: ReplicaEvent): void {
-    const host = this.get(chain)
-    if (host !== undefined) this.step(host, event)
+    const hosted = this.get(chain)
+    if (hosted !== undefined) this.step(hosted, event)
   }
 
   /** Takes a new replica, and tells it what the others know of lease and session. */
-  add(host: HostedReplica): void {
-    this.set(host.chain, host)
-    this.step(host, { type: 'lease', untilMs: this.#lease })
-    if (!this.#alive) this.step(host, { type: 'session-lost' })
+  add(hosted: HostedReplica): void {
+    this.set(hosted.chain, hosted)
+    this.step(hosted, { type: 'lease', untilMs: this.#lease })
+    if (!this.#alive) this.step(hosted, { type: 'session-lost' })
   }
 
   renewLease(untilMs: Millis): void {
@@ -96,8 +96,8 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
 
   /** Returns the core of a chain's replica; null: there is none here, or another protocol keeps the copy. */
   replica(chain: ChainId): Replica | null {
-    const host = this.get(chain)
-    return host instanceof ReplicaHost ? host.replica : null
+    const hosted = this.get(chain)
+    return hosted instanceof ReplicaHost ? hosted.replica : null
   }
 
   keyCount(chain: ChainId): number | null {
@@ -122,11 +122,11 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   }
 
   get statuses() {
-    return [...this.values()].map((host) => ({
-      ...host.status,
-      holdsData: host.held !== null,
-      heldEpoch: host.held?.epoch ?? 0,
-      storeBacklogBytes: host.store.overlayBytes,
+    return [...this.values()].map((hosted) => ({
+      ...hosted.status,
+      holdsData: hosted.held !== null,
+      heldEpoch: hosted.held?.epoch ?? 0,
+      storeBacklogBytes: hosted.store.overlayBytes,
     }))
   }
 
@@ -139,6 +139,6 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   }
 
   stepAll(event: ReplicaEvent): void {
-    for (const host of this.values()) this.step(host, event)
+    for (const hosted of this.values()) this.step(hosted, event)
   }
 }

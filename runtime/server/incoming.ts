@@ -23,7 +23,7 @@ const NAME_SHOWN = 64
 interface IncomingOptions {
   readonly clusterId: string
   readonly view: ClusterView
-  readonly hosts: HostedReplicas
+  readonly replicas: HostedReplicas
   readonly clients: ClientDoor
   readonly doors: DoorTalk
   readonly fanOut: ValueFanOut
@@ -63,8 +63,8 @@ export class Incoming {
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
    */
   onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
-    const { clusterId, view, hosts, clients, turn, onStranger } = this.#options
-    clients.times.arrived(hosts.tellTime())
+    const { clusterId, view, replicas, clients, turn, onStranger } = this.#options
+    clients.times.arrived(replicas.tellTime())
     turn.schedule() // some answers need no replica, and this server may have none
     if (batch.type !== 'server' && (batch.cluster ?? clusterId) !== clusterId)
       return this.#onOtherClustersBatch(from, batch)
@@ -105,22 +105,22 @@ export class Incoming {
   }
 
   #onChainMessage(from: ServerId, chain: ChainId, message: ChainMessage): void {
-    const { hosts, doors, fanOut } = this.#options
+    const { replicas, doors, fanOut } = this.#options
     if (chain === DOORS) return doors.hear(message)
-    const host = hosts.get(chain)
+    const hosted = replicas.get(chain)
     // Another server may fan its values out although this one does not.
-    if (host instanceof ReplicaHost && (message.type === 'other' || fanOut.isHolding))
+    if (hosted instanceof ReplicaHost && (message.type === 'other' || fanOut.isHolding))
       fanOut.receive(from, chain, message)
-    else host?.step({ type: 'message', from, message })
+    else hosted?.step({ type: 'message', from, message })
   }
 
   /** A neighbour has sent what this server cannot read. The transport closes its connection next. */
   #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
-    const { hosts, view } = this.#options
-    const host = hosts.get(chain)
-    if (host === undefined || !view.knows(server)) return
-    hosts.step(host, { type: 'peer-down', server, unread: { seq, reason: message } })
-    noteUnread(host, this.#options.logger)
+    const { replicas, view } = this.#options
+    const hosted = replicas.get(chain)
+    if (hosted === undefined || !view.knows(server)) return
+    replicas.step(hosted, { type: 'peer-down', server, unread: { seq, reason: message } })
+    noteUnread(hosted, this.#options.logger)
   }
 }
 

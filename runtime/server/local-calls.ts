@@ -34,15 +34,15 @@ const UNTIMED = -1
 const NO_KEYS: readonly Key[] = []
 
 export class LocalCalls {
-  readonly #hosts: ReadonlyMap<ChainId, HostedReplica>
+  readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
   readonly #view: ClusterView
   readonly times = new DoorTimes()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
   /** Local requests count down from zero, those of native clients up. */
   #last = 0
 
-  constructor(hosts: ReadonlyMap<ChainId, HostedReplica>, view: ClusterView) {
-    this.#hosts = hosts
+  constructor(replicas: ReadonlyMap<ChainId, HostedReplica>, view: ClusterView) {
+    this.#replicas = replicas
     this.#view = view
   }
 
@@ -55,10 +55,10 @@ export class LocalCalls {
    * replica's step: it must not make another call. Call `DataServer.tellTime` first.
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
-    const host = this.#hostOf(chain, keysOfCommand(command), done)
-    if (host === null) return
+    const hosted = this.#hostOf(chain, keysOfCommand(command), done)
+    if (hosted === null) return
     const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
-    host.step({ type: 'read', request, command, options: STRONG_READ })
+    hosted.step({ type: 'read', request, command, options: STRONG_READ })
   }
 
   /**
@@ -66,17 +66,17 @@ export class LocalCalls {
    * `read`.
    */
   write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): void {
-    const host = this.#hostOf(chain, keysOfCommand(command), done)
-    if (host === null) return
+    const hosted = this.#hostOf(chain, keysOfCommand(command), done)
+    if (hosted === null) return
     const request = this.#begin(done as Done, kindOfWrite(command))
-    host.step({ type: 'write', request, owner: OPERATORS, identity: null, command })
+    hosted.step({ type: 'write', request, owner: OPERATORS, identity: null, command })
   }
 
   /** Asks this server's replica for changes. `done` is as for `read`, and may be called much later. */
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    const host = this.#hostOf(chain, NO_KEYS, done)
-    if (host === null) return
-    host.step({ type: 'changes', request: this.#begin(done as Done, UNTIMED), command })
+    const hosted = this.#hostOf(chain, NO_KEYS, done)
+    if (hosted === null) return
+    hosted.step({ type: 'changes', request: this.#begin(done as Done, UNTIMED), command })
   }
 
   #begin(done: Done, kind: RequestKind): RequestId {
@@ -86,10 +86,11 @@ export class LocalCalls {
   }
 
   #hostOf(chain: ChainId, keys: readonly Key[], done: (result: Failure) => void): HostedReplica | null {
-    const host = this.#hosts.get(chain)
-    if (host !== undefined && this.#view.owns(chain, keys)) return host
+    const hosted = this.#replicas.get(chain)
+    if (hosted !== undefined && this.#view.owns(chain, keys)) return hosted
     this.times.failed('WRONG_CHAIN')
-    const message = host === undefined ? `no replica of ${chain} is here` : `not all keys belong to ${chain}`
+    const message =
+      hosted === undefined ? `no replica of ${chain} is here` : `not all keys belong to ${chain}`
     this.#end(done, { type: 'failure', code: 'WRONG_CHAIN', message })
     return null
   }
@@ -99,7 +100,7 @@ export class LocalCalls {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
     // A neighbour may have told a replica in this very turn, and the view would learn that only at its end.
     if (isMoved)
-      for (const { config } of this.#hosts.values()) if (config !== null) this.#view.learnConfig(config)
+      for (const { config } of this.#replicas.values()) if (config !== null) this.#view.learnConfig(config)
     if (isMoved && this.#view.isBetweenMaps) this.#view.afterMove(() => done(result))
     else done(result)
   }

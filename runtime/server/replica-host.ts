@@ -43,7 +43,7 @@ export interface Answers {
 
 /** The parts of a data server that its replicas use directly. */
 export interface HostServer {
-  readonly turn: { touch(host: HostedReplica): void }
+  readonly turn: { touch(hosted: HostedReplica): void }
   readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
   /** Takes messages for other servers until the turn ends. */
   readonly peers: { toServer(to: ServerId, chain: ChainId, message: ChainMessage): void }

@@ -170,8 +170,8 @@ function registrationOf(
     port: server.address?.port ?? 0,
     ...{ httpPort: http.port, redisPort: redis?.port ?? 0, redisReplicaPort: redis?.replicaPort ?? 0 },
     get bytes() {
-      const hosts = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
-      return Object.fromEntries(hosts.map(({ chain, store }) => [chain, store.storedBytes]))
+      const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
+      return Object.fromEntries(replicas.map(({ chain, store }) => [chain, store.storedBytes]))
     },
     get durability() {
       return server.durability.present

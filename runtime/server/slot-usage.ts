@@ -75,8 +75,8 @@ export function slotUsageRoutes(server: DataServer): Record<string, Route> {
     }
   return {
     '/slot-sizes': route(async (response, query) => {
-      const host = server.hosted(asChainId(query.get('chain') ?? ''))
-      const snapshot = host?.status.serving ? host.store.openSnapshot() : null
+      const hosted = server.hosted(asChainId(query.get('chain') ?? ''))
+      const snapshot = hosted?.status.serving ? hosted.store.openSnapshot() : null
       if (snapshot === null) throw new Error(`${server.id} does not serve that chain`)
       return sizesOf(snapshot, keepWaiting(response)).finally(() => snapshot.close())
     }),

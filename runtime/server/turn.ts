@@ -16,7 +16,7 @@ import { type HostedReplica, ReplicaHost } from './replica-host.ts'
 
 interface TurnParts {
   readonly ports: Pick<DataServerPorts, 'atTurnEnd' | 'clock'>
-  readonly hosts: HostedReplicas
+  readonly replicas: HostedReplicas
   readonly log: ChainLog
   readonly durability: LogDurability
   readonly shares: LinkShares
@@ -42,8 +42,8 @@ export class Turn {
   }
 
   /** Notes that a replica has handled events in this turn. The caller names each replica once. */
-  touch(host: HostedReplica): void {
-    this.#touched.push(host)
+  touch(hosted: HostedReplica): void {
+    this.#touched.push(hosted)
     this.schedule()
   }
 
@@ -85,12 +85,12 @@ export class Turn {
 
   /** Lets each replica put what its turn has caused into one message for each neighbour. */
   #replicate(touched: readonly HostedReplica[]): void {
-    const { hosts, shares, reconfigurations } = this.#parts
-    for (const host of touched) {
-      host.flush()
-      if (host instanceof ReplicaHost && host.config !== null) reconfigurations.look(host.replica)
+    const { replicas, shares, reconfigurations } = this.#parts
+    for (const hosted of touched) {
+      hosted.flush()
+      if (hosted instanceof ReplicaHost && hosted.config !== null) reconfigurations.look(hosted.replica)
     }
-    for (let next = shares.next(); next !== null; next = shares.next()) hosts.get(next)?.flush()
+    for (let next = shares.next(); next !== null; next = shares.next()) replicas.get(next)?.flush()
   }
 
   #send(): void {

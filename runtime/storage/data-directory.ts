@@ -72,9 +72,9 @@ export function openDataDirectory(options: {
   path: string
   kind: DataDirectoryKind
   id: string
-  log?: Logger
+  logger?: Logger
 }): DataDirectory {
-  const { path, kind, id, log } = options
+  const { path, kind, id, logger } = options
   const lock = takeDirectory(path)
   try {
     const file = join(path, 'identity.json')
@@ -91,7 +91,7 @@ export function openDataDirectory(options: {
       )
     }
     const exposure = closeToOthers(path)
-    if (exposure !== null) log?.warn(exposure)
+    if (exposure !== null) logger?.warn(exposure)
     return new LockedDataDirectory({ path, file, identity, release: () => lock.release() })
   } catch (error) {
     lock.release()

@@ -22,7 +22,7 @@ export class DeferredStore implements DurableStore {
   readonly #store: DurableStore
   #entries: Entry[] = []
   #bytes = 0
-  /** Whether anybody has used the store since `settle`. The next reader should not have to wait then. */
+  /** Whether anybody has used the store since `catchUp`. The next reader should not have to wait then. */
   #isUsed = false
 
   constructor(store: DurableStore) {
@@ -35,15 +35,15 @@ export class DeferredStore implements DurableStore {
   }
 
   endTurn(): void {
-    if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.settle()
+    if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.catchUp()
   }
 
-  settle(): void {
-    this.#settled()
+  catchUp(): void {
+    this.#current()
     this.#isUsed = false
   }
 
-  #settled(): DurableStore {
+  #current(): DurableStore {
     this.#isUsed = true
     const entries = this.#entries
     if (entries.length === 0) return this.#store
@@ -54,51 +54,51 @@ export class DeferredStore implements DurableStore {
   }
 
   get(key: Key): Versioned | null {
-    return this.#settled().get(key)
+    return this.#current().get(key)
   }
 
   scan(options: { prefix: Key; after: Key | null; limit: number; bytesMax?: number }): StoredItem[] {
-    return this.#settled().scan(options)
+    return this.#current().scan(options)
   }
 
   putSnapshotItem(item: StoredItem): void {
-    this.#settled().putSnapshotItem(item)
+    this.#current().putSnapshotItem(item)
   }
 
   putSnapshotSession(record: SessionRecord): void {
-    this.#settled().putSnapshotSession(record)
+    this.#current().putSnapshotSession(record)
   }
 
   clear(): void {
-    this.#settled().clear()
+    this.#current().clear()
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
-    this.#settled().setMeta(meta)
+    this.#current().setMeta(meta)
   }
 
   get meta(): StoreMeta {
-    return this.#settled().meta
+    return this.#current().meta
   }
 
   expired(wallMs: Millis, limit: number): Key[] {
-    return this.#settled().expired(wallMs, limit)
+    return this.#current().expired(wallMs, limit)
   }
 
   session(session: SessionId): SessionRecord | null {
-    return this.#settled().session(session)
+    return this.#current().session(session)
   }
 
   results(session: SessionId): SessionResults | null {
-    return this.#settled().results(session)
+    return this.#current().results(session)
   }
 
   sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
-    return this.#settled().sessionsAfter(after, limit)
+    return this.#current().sessionsAfter(after, limit)
   }
 
   get keyCount(): number {
-    return this.#settled().keyCount
+    return this.#current().keyCount
   }
 
   /** The head asks at every write. Its log tells about entries that are not applied yet. */
@@ -107,10 +107,10 @@ export class DeferredStore implements DurableStore {
   }
 
   get sessionCount(): number {
-    return this.#settled().sessionCount
+    return this.#current().sessionCount
   }
   sessionUse(owner?: string): SessionUse {
-    return this.#settled().sessionUse(owner)
+    return this.#current().sessionUse(owner)
   }
 
   get overlayBytes(): number {
@@ -123,14 +123,14 @@ export class DeferredStore implements DurableStore {
 
   /** @returns null if the store beneath has no snapshots. */
   openSnapshot(): StoreSnapshot | null {
-    return this.#settled().snapshot?.() ?? null
+    return this.#current().snapshot?.() ?? null
   }
 
   flush(): Promise<Position> {
-    return this.#settled().flush()
+    return this.#current().flush()
   }
 
   close(): Promise<void> {
-    return this.#settled().close()
+    return this.#current().close()
   }
 }

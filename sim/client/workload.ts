@@ -244,7 +244,7 @@ export class Workload {
     process.note('invoke', () => `${op} ${one.name} ${JSON.stringify(drawn.input)}`)
     const key = keyOf(drawn)
     const common = {
-      place: { type: 'slot', slot: slotOf(key) } as const,
+      destination: { type: 'slot', slot: slotOf(key) } as const,
       timeoutMs: this.#timeoutMs(),
       bytes: 64,
     }
@@ -299,7 +299,7 @@ export class Workload {
     this.#client.submit(
       {
         type: 'read',
-        place: { type: 'slot', slot: slotOf(keyOf(read)) },
+        destination: { type: 'slot', slot: slotOf(keyOf(read)) },
         timeoutMs: this.#timeoutMs(),
         bytes: 64,
         command: read.command,

@@ -2,21 +2,21 @@ import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
-import { SimLife, type SimPlace, sessionPlatform } from './session-platform.ts'
+import { SimLife, type SimSite, sessionPlatform } from './session-platform.ts'
 
 /** The control plane's ports in the present life of a simulated process. */
-export function simControlPorts(place: SimPlace, life = new SimLife(place)): ControlPorts {
-  const platform = sessionPlatform(place, life)
+export function simControlPorts(site: SimSite, life = new SimLife(site)): ControlPorts {
+  const platform = sessionPlatform(site, life)
   return {
     openSession: (options) => coordinatorOver(options, platform),
     timers: life.timers,
-    logger: traceLog(place.process),
+    logger: traceLogger(site.process),
     onBug: life.onBug,
   }
 }
 
 /** A process's log lines, as notes in the trace. */
-export function traceLog(process: SimProcess): Logger {
+export function traceLogger(process: SimProcess): Logger {
   const line = (fields: object | string, text?: string) => {
     if (typeof fields === 'string') process.note(fields)
     else process.note(text ?? '', () => JSON.stringify(fields, readable))

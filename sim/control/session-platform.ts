@@ -11,7 +11,7 @@ import type { SimProcess } from '../kernel/process.ts'
 export const CLIENT_DOOR = 'client'
 
 /** The place of simulated code: the present life of a process, on a network. */
-export interface SimPlace {
+export interface SimSite {
   readonly process: SimProcess
   readonly network: Network
 }
@@ -25,37 +25,37 @@ const NO_LINK: Link = { write: () => {}, destroy: () => {} }
  * comes from an earlier one.
  */
 export class SimLife {
-  readonly #place: SimPlace
+  readonly #site: SimSite
   readonly #life: number
 
-  constructor(place: SimPlace) {
-    this.#place = place
-    this.#life = place.process.life
+  constructor(site: SimSite) {
+    this.#site = site
+    this.#life = site.process.life
   }
 
   get isOver(): boolean {
-    return !this.#place.process.alive || this.#place.process.life !== this.#life
+    return !this.#site.process.alive || this.#site.process.life !== this.#life
   }
 
   /** Timers that run by the process's own clock. */
   readonly timers: Timers = {
-    nowMs: () => this.#place.process.nowMs(),
-    after: (ms, run) => (this.isOver ? NO_TIMER : this.#place.process.promiseTimers.after(ms, run)),
-    every: (ms, run) => (this.isOver ? NO_TIMER : this.#place.process.promiseTimers.every(ms, run)),
+    nowMs: () => this.#site.process.nowMs(),
+    after: (ms, run) => (this.isOver ? NO_TIMER : this.#site.process.promiseTimers.after(ms, run)),
+    every: (ms, run) => (this.isOver ? NO_TIMER : this.#site.process.promiseTimers.every(ms, run)),
   }
 
   readonly onBug = (error: unknown): void => {
-    if (!this.isOver) this.#place.process.bug(error)
+    if (!this.isOver) this.#site.process.bug(error)
   }
 
   /** Must be called before code that settles promises runs outside of its own events. */
   promised(): void {
-    this.#place.process.kernel.scheduler.promised()
+    this.#site.process.kernel.scheduler.promised()
   }
 
   dial(host: string, events: LinkEvents): Link {
     if (this.isOver) return NO_LINK
-    const { network, process } = this.#place
+    const { network, process } = this.#site
     const link: SimLink = network.dial(process, network.standIn(process.name, host), CLIENT_DOOR, {
       onOpen: () => events.onConnect(),
       onReceive: (body) => {
@@ -79,16 +79,16 @@ export class SimLife {
 }
 
 /** Everything that a coordinator session needs of a simulated process. */
-export function sessionPlatform(place: SimPlace, life = new SimLife(place)): SessionPlatform {
+export function sessionPlatform(site: SimSite, life = new SimLife(site)): SessionPlatform {
   return {
     timers: {
       ...life.timers,
       // A heartbeat settles no promise, except by closing the link. It is the most frequent event of a quiet
       // cluster, so it must be cheap.
-      every: (ms, run) => (life.isOver ? NO_TIMER : place.process.timers.every(ms, run)),
+      every: (ms, run) => (life.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
     },
-    random: () => place.process.rng.fraction(),
-    uniqueId: () => place.process.rng.fraction().toString(36).slice(2),
+    random: () => site.process.rng.fraction(),
+    uniqueId: () => site.process.rng.fraction().toString(36).slice(2),
     dial: ({ host }, events) => life.dial(host, events),
     onBug: life.onBug,
   }

@@ -6,7 +6,7 @@ import {
 } from '../../runtime/manager/manager-loop.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimLife, type SimPlace } from './session-platform.ts'
+import { SimLife, type SimSite } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
@@ -23,12 +23,12 @@ export class SimManager {
   readonly #life: SimLife
   readonly #manager: Manager
 
-  constructor(place: SimPlace, { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions) {
-    this.#life = new SimLife(place)
+  constructor(site: SimSite, { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions) {
+    this.#life = new SimLife(site)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
-        ...simControlPorts(place, this.#life),
+        ...simControlPorts(site, this.#life),
         newClusterId: () => clusterId,
         treeAcl: null,
       },

@@ -3,7 +3,7 @@ import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { Membership } from '../../runtime/server/membership.ts'
 import type { MembershipOptions } from '../../runtime/server/membership-ports.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimLife, type SimPlace } from './session-platform.ts'
+import { SimLife, type SimSite } from './session-platform.ts'
 
 /** The real membership of a simulated data server, in the present life of its process. */
 export class SimMembership {
@@ -11,9 +11,9 @@ export class SimMembership {
   readonly #membership: Membership
 
   /** @param options.coordinators - names of the coordinators' processes. */
-  constructor(place: SimPlace, options: Omit<MembershipOptions, 'ports'>) {
-    this.#life = new SimLife(place)
-    this.#membership = new Membership({ ...options, ports: simControlPorts(place, this.#life) })
+  constructor(site: SimSite, options: Omit<MembershipOptions, 'ports'>) {
+    this.#life = new SimLife(site)
+    this.#membership = new Membership({ ...options, ports: simControlPorts(site, this.#life) })
   }
 
   start(incarnation: Incarnation): void {

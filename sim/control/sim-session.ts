@@ -1,6 +1,6 @@
 import type { CoordinatorClient, CoordinatorOptions } from '../../client/coordinator/api.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { type SimPlace, sessionPlatform } from './session-platform.ts'
+import { type SimSite, sessionPlatform } from './session-platform.ts'
 
 /**
  * Opens a session of the real coordinator client in the present life of a simulated process. `servers` are
@@ -8,5 +8,5 @@ import { type SimPlace, sessionPlatform } from './session-platform.ts'
  *
  * Code that uses the client outside of the client's own events must call `scheduler.promised()` first.
  */
-export const simSession = (place: SimPlace, options: CoordinatorOptions): CoordinatorClient =>
-  coordinatorOver(options, sessionPlatform(place))
+export const simSession = (site: SimSite, options: CoordinatorOptions): CoordinatorClient =>
+  coordinatorOver(options, sessionPlatform(site))

@@ -52,7 +52,7 @@ export class RaftLogDisk {
     const records = held.map((record, n) => ({ ...record, position: first + n }))
     const recovered = RaftStorage.recover({
       log: this.#recordLog(() => failed),
-      place: process.name,
+      where: process.name,
       records,
       snapshot,
     })

@@ -2,12 +2,12 @@ import { asMemberId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
-import { Member } from '../../runtime/coordinator/member.ts'
+import { CoordinatorMember } from '../../runtime/coordinator/member.ts'
 import type { MemberPorts } from '../../runtime/coordinator/member-ports.ts'
 import { type MemberSettings, ownMember } from '../../runtime/coordinator/options.ts'
 import type { PeerBody, PeerMessage } from '../../runtime/coordinator/peer-messages.ts'
-import { traceLog } from '../control/control-ports.ts'
-import { CLIENT_DOOR, type SimPlace } from '../control/session-platform.ts'
+import { traceLogger } from '../control/control-ports.ts'
+import { CLIENT_DOOR, type SimSite } from '../control/session-platform.ts'
 import { type DiskModel, RottenLogError, SimDisk } from '../kernel/disk.ts'
 import { type HarshModel, SimTransport } from '../kernel/transport.ts'
 import type { CoordinatorSight } from '../observer/sight.ts'
@@ -22,7 +22,7 @@ import { RottenSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
 export const PEER_DOOR = 'peer'
 const STOP_LOOK_MS = 1
 
-export interface SimCoordinatorOptions extends SimPlace {
+export interface SimCoordinatorOptions extends SimSite {
   /** Names of all members' processes, this one's included; each ends in its number: `coordinator-1`. */
   readonly members: readonly string[]
   readonly settings?: Omit<Partial<MemberSettings>, 'id' | 'members'>
@@ -36,9 +36,9 @@ export interface SimCoordinatorOptions extends SimPlace {
 }
 
 /**
- * One coordinator of the simulated cluster: the real `Member` in the lives of one process, and the disk that
- * outlives them. Clients dial its process at `CLIENT_DOOR`, and speak ZooKeeper's protocol with the real
- * door.
+ * One coordinator of the simulated cluster: the real `CoordinatorMember` in the lives of one process, and the
+ * disk that outlives them. Clients dial its process at `CLIENT_DOOR`, and speak ZooKeeper's protocol with the
+ * real door.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
@@ -53,7 +53,7 @@ export class SimCoordinator implements CoordinatorSight {
   readonly #log: RaftLogDisk
   readonly #snapshots: SnapshotDisk
   readonly #identity: IdentityDisk
-  #member: Member | null = null
+  #member: CoordinatorMember | null = null
   #failure: Error | null = null
   #refusal: Error | null = null
 
@@ -76,7 +76,7 @@ export class SimCoordinator implements CoordinatorSight {
    * The member in the present life; null while the process is down. Tests only look at it: its `raft`, `tree`
    * (with the sessions), `watches`, `status()`.
    */
-  get member(): Member | null {
+  get member(): CoordinatorMember | null {
     return this.#member
   }
 
@@ -128,7 +128,7 @@ export class SimCoordinator implements CoordinatorSight {
     return true
   }
 
-  #recover(): Member {
+  #recover(): CoordinatorMember {
     const { process, network, harsh = null, codec = null } = this.#options
     // A member that has failed, or does not exist yet, neither hears nor says anything.
     const present = () => (this.#failure === null ? this.#member : null)
@@ -153,7 +153,7 @@ export class SimCoordinator implements CoordinatorSight {
       onFailure: (error) => this.#member?.fail(error),
     })
     const peers = new SimPeers(transport, () => this.#identity.clusterId ?? '', codec)
-    return new Member(this.#settings, this.#ports(peers), { storage, stored, snapshot })
+    return new CoordinatorMember(this.#settings, this.#ports(peers), { storage, stored, snapshot })
   }
 
   #ports(peers: SimPeers): MemberPorts {
@@ -172,7 +172,7 @@ export class SimCoordinator implements CoordinatorSight {
       },
       snapshots: this.#snapshots,
       writeSnapshot: (meta, parts, done) => this.#snapshots.write(meta, parts, done),
-      logger: traceLog(process),
+      logger: traceLogger(process),
       onFailure: (error) => {
         this.#failure = error
         this.#options.onFailure?.(error)

@@ -66,14 +66,14 @@ export class OldLeader {
   }
 
   #elect(a: string, term: number): void {
-    const settled = () => {
+    const isReady = () => {
       const c = this.#leaderAbove(term)
       if (c === null) return false
       const raft = this.#raft(c)
       if (raft?.role.type !== 'leader') return false
       return this.#deed.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
     }
-    this.#when(settled, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
+    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
   }
 
   /** Connects A to no more members than it needs. */

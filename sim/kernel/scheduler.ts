@@ -64,7 +64,7 @@ export class Scheduler {
   }
 
   /**
-   * Runs the next event. @returns false where none is scheduled up to `untilUs`. Call `settle` afterwards.
+   * Runs the next event. @returns false where none is scheduled up to `untilUs`. Then call `runPromises`.
    */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
@@ -91,11 +91,11 @@ export class Scheduler {
     while (!isOver && this.step(untilUs));
   }
 
-  get unsettled(): boolean {
+  get hasPromises(): boolean {
     return this.#promised
   }
 
-  async settle(): Promise<void> {
+  async runPromises(): Promise<void> {
     this.#promised = false
     for (let hop = 0; hop < HOPS; hop++) await null
   }
@@ -105,8 +105,8 @@ export class Scheduler {
    * event.
    */
   async runUntil(untilUs: number, stop: () => boolean = () => false): Promise<void> {
-    if (this.#promised) await this.settle()
-    while (!stop() && this.step(untilUs)) if (this.#promised) await this.settle()
+    if (this.#promised) await this.runPromises()
+    while (!stop() && this.step(untilUs)) if (this.#promised) await this.runPromises()
     if (!stop()) this.#nowUs = Math.max(this.#nowUs, untilUs)
   }
 

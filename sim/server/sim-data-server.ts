@@ -23,7 +23,7 @@ import type { Carrier, DataServerPorts, StoredRecord } from '../../runtime/serve
 import type { HostedReplica, MakeHost } from '../../runtime/server/replica-host.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import { simProcedures } from '../client/procedures.ts'
-import { traceLog } from '../control/control-ports.ts'
+import { traceLogger } from '../control/control-ports.ts'
 import { SimLife } from '../control/session-platform.ts'
 import { SimMembership } from '../control/sim-membership.ts'
 import { type DiskModel, RottenLogError, SimDisk, SimLog } from '../kernel/disk.ts'
@@ -238,8 +238,8 @@ export class SimDataServer {
 
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
-    const place = { network, process }
-    const life = new SimLife(place)
+    const site = { network, process }
+    const life = new SimLife(site)
     const incarnation = this.#nextIncarnation()
     const server = new DataServer(
       {
@@ -269,7 +269,7 @@ export class SimDataServer {
     this.#server = server
     traceLeases(server, process)
     server.listen(this.#carrier(transport), null)
-    this.#membership = new SimMembership(place, {
+    this.#membership = new SimMembership(site, {
       server,
       coordinators,
       clusterId: this.clusterId,
@@ -312,7 +312,7 @@ export class SimDataServer {
         },
       },
       timers: process.timers,
-      logger: traceLog(process),
+      logger: traceLogger(process),
       atTurnEnd: (run) => process.atTurnEnd(run),
       onBug: life.onBug,
       openWal: (events) => {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LocalPlace } from '../../runtime/processes/local-cluster.ts'
+import type { LocalSite } from '../../runtime/processes/local-cluster.ts'
 import { BootIds } from './boot-ids.ts'
 import { Disk } from './disk.ts'
 import type { FaultKind } from './faults.ts'
@@ -16,7 +16,7 @@ export interface Ground {
   readonly disks: ReadonlyMap<string, Disk>
   readonly bootIds: BootIds | null
   /** The place of each process. */
-  place(name: string): LocalPlace
+  site(name: string): LocalSite
   close(): Promise<void>
 }
 
@@ -50,8 +50,8 @@ export async function prepareGround(options: GroundOptions): Promise<Ground> {
   const { disks, bootIds } = machines ?? { disks: new Map<string, Disk>(), bootIds: null }
   return {
     ...{ refused, network, disks, bootIds },
-    place: (name) => {
-      const { host, launcher } = network?.place(name) ?? { host: '127.0.0.1', launcher: [] }
+    site: (name) => {
+      const { host, launcher } = network?.site(name) ?? { host: '127.0.0.1', launcher: [] }
       return { host, launcher: [...(bootIds?.launcher(name) ?? []), ...launcher] }
     },
     close: async () => {

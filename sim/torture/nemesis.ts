@@ -327,7 +327,7 @@ export class Nemesis {
   #lookForStumbles(): void {
     for (const process of this.#options.cluster.processes) {
       if (process.isRunning || this.#busy.has(process.name)) continue
-      const text = `${process.name} ended unasked: ${process.log.trimEnd().split('\n').at(-1) ?? ''}`
+      const text = `${process.name} ended unasked: ${process.output.trimEnd().split('\n').at(-1) ?? ''}`
       if (!this.#stumbles.includes(text)) {
         this.#stumbles.push(text)
         this.#options.say(text)

@@ -6,7 +6,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import type { LocalPlace } from '../../runtime/processes/local-cluster.ts'
+import type { LocalSite } from '../../runtime/processes/local-cluster.ts'
 import { systemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */
@@ -115,7 +115,7 @@ export class Network {
    * Programs are started by `nsenter`, not by `ip netns exec`, which also gives them a mount namespace of
    * their own and so would keep every disk mounted.
    */
-  place(name: string): LocalPlace {
+  site(name: string): LocalSite {
     const launcher = ['nsenter', `--net=${NAMESPACES}/${this.#namespace(name)}`]
     return { host: this.#addressOf(name), launcher }
   }

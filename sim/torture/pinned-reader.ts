@@ -81,15 +81,15 @@ export class PinnedReader {
   onBody(body: Uint8Array): void {
     for (const reply of decodeServerBatch(body)) {
       if (reply.type === 'failed' && reply.map !== null) this.#chains = reply.map.chains
-      if (reply.call === this.#waiting?.call) this.#settle(reply)
+      if (reply.call === this.#waiting?.call) this.#finish(reply)
     }
   }
 
   onDown(): void {
-    this.#settle(null)
+    this.#finish(null)
   }
 
-  #settle(reply: ServerMessage | null): void {
+  #finish(reply: ServerMessage | null): void {
     this.#waiting?.answer(reply)
     this.#waiting = null
   }

@@ -8,9 +8,9 @@ import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
  * that is refused because of it, are right.
  */
 export function findStumbles(cluster: LocalCluster, metFullDisks: ReadonlySet<string>): string[] {
-  return cluster.processes.flatMap(({ name, log }) => {
+  return cluster.processes.flatMap(({ name, output }) => {
     const isBad = metFullDisks.has(name) ? isFatal : (line: string) => isFatal(line) || isForeign(line)
-    const bad = log.split('\n').find(isBad)
+    const bad = output.split('\n').find(isBad)
     return bad === undefined ? [] : [`${name} stumbled: ${bad.slice(0, 500)}`]
   })
 }

@@ -141,7 +141,7 @@ async function onGround(options: TortureOptions, stage: Stage, talk: TortureTalk
     replication: Math.min(REPLICATION_MAX, servers),
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
     redis: 'cluster',
-    place: stage.ground.place,
+    site: stage.ground.site,
   })
   const end = () => void cluster.kill()
   talk.signal.addEventListener('abort', end)

@@ -1,12 +1,12 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { SimLife, type SimPlace, sessionPlatform } from '../control/session-platform.ts'
+import { SimLife, type SimSite, sessionPlatform } from '../control/session-platform.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
 import { Cable } from './cable.ts'
 
 interface ZnodeSessionOptions {
-  readonly place: SimPlace
+  readonly site: SimSite
   /** Names of coordinators' processes. */
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number
@@ -41,11 +41,11 @@ export class ZnodeSession {
 
   constructor(options: ZnodeSessionOptions) {
     this.#options = options
-    const { place, servers, sessionTimeoutMs, renewExpired, observer } = options
+    const { site, servers, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
-    this.life = new SimLife(place)
-    const platform = observer.watching(this.cable.over(sessionPlatform(place, this.life)))
+    this.life = new SimLife(site)
+    const platform = observer.watching(this.cable.over(sessionPlatform(site, this.life)))
     this.#client = coordinatorOver({ servers, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId

@@ -1,5 +1,5 @@
 import type { HistoryRecorder } from '../client/history.ts'
-import type { SimPlace } from '../control/session-platform.ts'
+import type { SimSite } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
 import { Ephemerals } from './ephemerals.ts'
@@ -29,7 +29,7 @@ export class ZnodeRun {
   }
 }
 
-interface ZnodeWorkloadOptions extends SimPlace {
+interface ZnodeWorkloadOptions extends SimSite {
   readonly run: ZnodeRun
   /** Names of coordinators' processes. */
   readonly coordinators: readonly string[]
@@ -128,7 +128,7 @@ export class ZnodeWorkload {
     const { process, network, coordinators, sessionTimeoutMs, observe, run } = this.#options
     this.#isReader = this.#rng.chance(READER_SHARE)
     this.#session = new ZnodeSession({
-      place: { process, network },
+      site: { process, network },
       servers: coordinators,
       sessionTimeoutMs,
       renewExpired: this.#rng.chance(0.5),

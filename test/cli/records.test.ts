@@ -128,7 +128,7 @@ describe('the importer', () => {
     await turn()
     expect(importer.storedBelow).toBe(3)
     store.waiting[2]?.end()
-    await importer.settle()
+    await importer.drain()
     expect([importer.stored, importer.storedBelow]).toEqual([3, 4])
   })
 
@@ -143,7 +143,7 @@ describe('the importer', () => {
     await second
     expect(store.keys).toEqual(['a', 'b'])
     store.waiting[1]?.end()
-    await importer.settle()
+    await importer.drain()
   })
 
   test('of one key the later line is put after the earlier one has ended', async () => {
@@ -157,7 +157,7 @@ describe('the importer', () => {
     await second
     expect(store.keys).toEqual(['a', 'a'])
     store.waiting[1]?.end()
-    await importer.settle()
+    await importer.drain()
   })
 
   test.each([
@@ -182,7 +182,7 @@ describe('the importer', () => {
       for (const [i, key] of ['a1', 'b1', 'a2', 'b2'].entries()) await importer.put(i + 1, record(key))
       await turn()
       for (const { end } of store.waiting) end()
-      await importer.settle()
+      await importer.drain()
       expect(groups).toEqual(['a1,a2', 'b1,b2'])
       expect(store.keys).toEqual(story.singles)
       expect(importer.storedBelow).toBe(story.storedBelow)
@@ -196,7 +196,7 @@ describe('the importer', () => {
     store.waiting[0]?.end()
     store.waiting[1]?.end(new Error('no reply'))
     store.waiting[2]?.end()
-    await importer.settle()
+    await importer.drain()
     expect(importer.storedBelow).toBe(2)
     expect(importer.error?.message).toBe('line 2, key "b": no reply')
     await importer.put(4, record('d'))

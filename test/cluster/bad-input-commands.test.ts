@@ -209,7 +209,7 @@ describe('numbers', () => {
     const linesOf = () =>
       cluster
         .process(head)
-        .log.split('\n')
+        .output.split('\n')
         .filter((line) => line.includes('not our protocol'))
     const before = linesOf().length
     const stranger = await strangerAtHead()

@@ -34,7 +34,7 @@ function lastSegment(cluster: LocalCluster, name: string): string {
 async function refusalOf(process: LocalProcess): Promise<string> {
   process.start()
   expect(await process.exited).toBe(1)
-  return process.log.trimEnd().split('\n').at(-1) ?? ''
+  return process.output.trimEnd().split('\n').at(-1) ?? ''
 }
 
 function flipByteInTheMiddle(file: string): void {
@@ -63,7 +63,7 @@ describe('logs', () => {
     await Promise.all(Array.from({ length: KEYS }, (_, n) => client.put(`key/${n}`, textOf(n))))
   })
   afterAll(async () => {
-    const bugs = cluster.processes.filter(({ log }) => log.includes('"level":60'))
+    const bugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
     await world.close({ failed: bugs.length > 0 })
     expect(bugs.map(({ name }) => name)).toEqual([])
   })
@@ -95,15 +95,17 @@ describe('logs', () => {
       const server = cluster.process('n2')
       await server[how]()
       const segment = lastSegment(cluster, 'n2')
-      const said = server.log.split('incomplete record, which was cut').length
+      const said = server.output.split('incomplete record, which was cut').length
       shorten(segment, bytes)
       await client.put('meanwhile', `${how} ${bytes}`)
       server.start()
       await cluster.untilWhole()
       // Where the cut went between two records, nothing is half-written.
-      const cut = server.log.split('incomplete record, which was cut').length - said
+      const cut = server.output.split('incomplete record, which was cut').length - said
       if (cut > 0)
-        expect(server.log.split('\n').findLast((line) => line.includes('which was cut'))).toContain(segment)
+        expect(server.output.split('\n').findLast((line) => line.includes('which was cut'))).toContain(
+          segment,
+        )
       if (bytes === 3) expect(cut).toBe(1)
       await checkAll()
       expect((await client.get('meanwhile'))?.text()).toBe(`${how} ${bytes}`)
@@ -155,7 +157,7 @@ describe('logs', () => {
     shorten(segment, 3)
     coordinator.start()
     await until(`${name} is back`, async () => (await cluster.coordinatorStatus(name))?.leader != null)
-    expect(coordinator.log).toContain('incomplete record, which was cut')
+    expect(coordinator.output).toContain('incomplete record, which was cut')
     await checkAll()
   })
 })
@@ -199,7 +201,7 @@ test.skipIf(!MAY_MOUNT)(
       // The log and a batch of the store race for the last bytes.
       expect(await health.text()).toMatch(/(log|store) in .*n2.* cannot be written: ENOSPC/)
       await untilDropped(cluster, 'n2')
-      expect(cluster.process('n2').log).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
+      expect(cluster.process('n2').output).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
       expect((await cluster.serverStatus('n2'))?.storage).toContain('ENOSPC')
       await client.put('without n2', 'x')
 

@@ -10,7 +10,7 @@ const world = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEP = '['.repeat(500_000)
 
 const saysSo = (process: LocalProcess, text: string, times = 1) =>
-  until(`${process.name} says: ${text}`, () => process.log.split(text).length > times, 15_000)
+  until(`${process.name} says: ${text}`, () => process.output.split(text).length > times, 15_000)
 
 const registration = (wrong: object) =>
   JSON.stringify({
@@ -30,7 +30,9 @@ test.each([
 ])('a registration with %s', async (_, data) => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
-  const before = cluster.servers.map(({ log }) => log.split('/catenary/servers/x is no registration').length)
+  const before = cluster.servers.map(
+    ({ output }) => output.split('/catenary/servers/x is no registration').length,
+  )
   await zk.create('/catenary/servers/x', data)
   for (const [i, server] of cluster.servers.entries())
     await saysSo(server, '/catenary/servers/x is no registration', before[i])
@@ -104,7 +106,7 @@ test('garbage in the configuration of a chain: what was known before stays in fo
     next({ slots: 'all' }),
   ]
   for (const attempt of attempts) {
-    const said = cluster.servers.map(({ log }) => log.split(`${path} holds no configuration`).length)
+    const said = cluster.servers.map(({ output }) => output.split(`${path} holds no configuration`).length)
     await zk.setData(path, attempt)
     for (const [i, server] of cluster.servers.entries())
       await saysSo(server, `${path} holds no configuration`, said[i])
@@ -125,7 +127,7 @@ test('garbage in the options of the cluster: whoever starts meanwhile says so, a
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
   for (const bad of [DEEP, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
-    const said = n3.log.split(`${path} holds no cluster options`).length
+    const said = n3.output.split(`${path} holds no cluster options`).length
     await zk.setData(path, bad)
     n3.start()
     await saysSo(n3, `${path} holds no cluster options`, said)

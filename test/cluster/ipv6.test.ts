@@ -16,7 +16,7 @@ test('a cluster on [::1]: members, servers, clients, commands', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-ipv6-'))
   const cluster = await startLocalCluster({
     ...{ directory, entry: builtEntry(), coordinators: 3, servers: 2, replication: 2, redis: 'cluster' },
-    place: () => ({ host: '::1', launcher: [] }),
+    site: () => ({ host: '::1', launcher: [] }),
   })
   const zk = coordinator({ servers: cluster.coordinatorAddresses })
   const client = await connect({ servers: cluster.clientServers })

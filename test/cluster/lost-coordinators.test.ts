@@ -170,7 +170,7 @@ test(
       const epoch = await epochOf(cluster)
       await left.kill()
       await until('a server has met them', () =>
-        cluster.servers.some(({ log }) => log.includes('was given up when an operator recovered')),
+        cluster.servers.some(({ output }) => output.includes('was given up when an operator recovered')),
       )
       await load.progress()
       expect(await epochOf(cluster)).toBe(epoch)

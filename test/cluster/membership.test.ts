@@ -73,7 +73,7 @@ test(
       expect(await membersOf(cluster)).toContain(victim)
       await load.progress()
       load.cut(`${drained} drained in ${ms(performance.now() - drainedAt)}`)
-      const steps = cluster.coordinators.map(({ log }) => log).join('\n')
+      const steps = cluster.coordinators.map(({ output }) => output).join('\n')
       // A machine that is very busy may cost it its session instead: then nobody has to ask it.
       if (!steps.includes(`"msg":"${drained} has lost its session`)) {
         expect(steps).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)

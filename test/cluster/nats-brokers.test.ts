@@ -82,7 +82,7 @@ test('three brokers, of which the first dies under load and comes back: nothing 
     await until('the watcher has seen it all', () => acknowledged.every((change) => seen.has(change)))
     const order = [...seen].map((change) => Number.parseInt(change, 10))
     expect(order).toEqual([...order].sort((a, b) => a - b))
-    const told = cluster.cluster.processes.some(({ log }) => log.includes('of-the-cluster'))
+    const told = cluster.cluster.processes.some(({ output }) => output.includes('of-the-cluster'))
     expect(told, 'a log shows the password').toBe(false)
   })
 })

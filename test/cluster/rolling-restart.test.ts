@@ -95,7 +95,7 @@ test(
       )
 
       const told = cluster.servers
-        .flatMap(({ log }) => log.split('\n'))
+        .flatMap(({ output }) => output.split('\n'))
         .filter((line) => line.includes('"event":"reconfiguration"'))
         .map(
           (line) =>

@@ -121,7 +121,7 @@ describe('a cluster with a secret', () => {
     const { cluster } = testing
     const derived = [cluster.secret?.coordinatorPassword, cluster.secret?.httpPassword]
     const hidden = [SECRET, 'geheim', ...derived]
-    const said = [cluster.processes.map(({ log }) => log), await cluster.serverStatus('n1')]
+    const said = [cluster.processes.map(({ output }) => output), await cluster.serverStatus('n1')]
     for (const text of hidden) expect(JSON.stringify(said)).not.toContain(text)
     failed = false
   })

@@ -79,7 +79,8 @@ class ProcessTarget implements Target {
   look(): void {
     for (const log of this.#logs) for (const line of log.lines()) this.reasons.addLine(log.name, line)
     for (const [process, pid] of this.#pids)
-      if (process.pid !== pid) throw new FuzzError(`${process.name} has ended:\n${process.log.slice(-3000)}`)
+      if (process.pid !== pid)
+        throw new FuzzError(`${process.name} has ended:\n${process.output.slice(-3000)}`)
   }
 
   memory(): Record<string, number> {

@@ -85,7 +85,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       '{retainedBytesMax} MiB of recent entries, up to {dirtyBytesMax} MiB',
     ],
     'coordinator/manager/limits.ts': [
-      'or after {settleMs} seconds with those',
+      'or after {gatherMs} seconds with those',
       'has registered for {quietMs} seconds',
     ],
     'coordinator/manager/placement.ts': ['mean is at least {WEIGHED_BYTES_MIN} MiB'],

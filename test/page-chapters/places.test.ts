@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { addressOf, beside, type Place, placeAt, slidesOf } from '../../learn/page/chapters/place.ts'
+import { addressOf, beside, type GuidePlace, placeAt, slidesOf } from '../../learn/page/chapters/place.ts'
 
-const at = (address: string) => placeAt(address) as Place
+const at = (address: string) => placeAt(address) as GuidePlace
 
 test('every slide has an address that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {

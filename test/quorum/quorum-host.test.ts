@@ -151,7 +151,7 @@ describe('a member that lacks what is gone', () => {
     expect(absent.host.status.receivingSnapshot).toBe(true)
     expect(absent.host.raft?.writes.durableLast).toBe(0)
     for (const flushed of absent.flushes.splice(0)) flushed()
-    await world.scheduler.settle()
+    await world.scheduler.runPromises()
     await world.pass(200)
     expect(absent.host.raft?.writes.durableLast).toBe(leader.host.raft?.log.last)
     await put(world, leader, 'after', 'y')

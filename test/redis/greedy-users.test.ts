@@ -6,7 +6,7 @@ import { Channels, messageBytes } from '../../runtime/doors/redis/channels.ts'
 import { SCAN_COMMANDS } from '../../runtime/doors/redis/commands/scanning.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
-import type { Session } from '../../runtime/doors/redis/session.ts'
+import type { RedisSession } from '../../runtime/doors/redis/session.ts'
 import { Slice } from '../../runtime/doors/redis/slice.ts'
 import type { Route } from '../../runtime/doors/redis/topology.ts'
 
@@ -20,7 +20,7 @@ const sessionOf = (name: string) =>
   ({
     principal: userNamed(name),
     subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
-  }) as unknown as Session
+  }) as unknown as RedisSession
 
 test('a pattern costs no step for each pair of its characters and those of a key', () => {
   const charCodeAt = vi.spyOn(String.prototype, 'charCodeAt')
@@ -119,7 +119,7 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   }
   let pages = 0
   const keys = SCAN_COMMANDS.find(({ name }) => name === 'keys')
-  await keys?.task?.(session as unknown as Session, Args.of(['KEYS', '*']))
+  await keys?.task?.(session as unknown as RedisSession, Args.of(['KEYS', '*']))
   expect(pages).toBe(1)
 })
 

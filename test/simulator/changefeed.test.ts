@@ -32,7 +32,7 @@ function watcher(
     new Promise<Result>((resolve, reject) => {
       const operation = {
         type: 'read',
-        place: { type: 'chain', chain },
+        destination: { type: 'chain', chain },
         command: command as { type: 'changes' } & never,
         consistency: { type: 'strong' },
         policy: 'spread',

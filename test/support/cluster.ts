@@ -131,8 +131,8 @@ export async function withCluster(
  * Node.js.
  */
 export function checkLogs(cluster: LocalCluster): void {
-  for (const { name, log } of cluster.processes) {
-    const lines = log.split('\n').filter((line) => line !== '')
+  for (const { name, output } of cluster.processes) {
+    const lines = output.split('\n').filter((line) => line !== '')
     const bad = lines.find((line) => !line.startsWith('{"level":') || line.startsWith('{"level":60'))
     if (bad !== undefined) throw new Error(`${name} stumbled; its log says:\n${bad}`)
   }

@@ -49,14 +49,14 @@ export class MarkWatch {
       this.#alive(server.name)
       for (const replica of server.replicas?.values() ?? []) {
         const { chain, counters, log, walDurable, config, serving } = replica
-        const place = `${server.name} ${chain}`
+        const subject = `${server.name} ${chain}`
         const queries = counters.versionQueries + counters.barriers
-        const before = this.#asked.get(place) ?? 0
+        const before = this.#asked.get(subject) ?? 0
         if (queries > before) this.#tell('dirty-read', `${server.name} asks what is committed`)
-        if (queries !== before) this.#asked.set(place, queries)
+        if (queries !== before) this.#asked.set(subject, queries)
         const sum = (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)
-        if (this.#moved(place, sum)) changed = { who: server.name, by: 'server' }
-        if (this.#moved(`${place} disk`, walDurable)) changed = { who: server.name, by: 'disk' }
+        if (this.#moved(subject, sum)) changed = { who: server.name, by: 'server' }
+        if (this.#moved(`${subject} disk`, walDurable)) changed = { who: server.name, by: 'disk' }
       }
     }
     this.#configs()
@@ -72,9 +72,9 @@ export class MarkWatch {
       this.#tell(alive ? 'restart' : 'crash', alive ? `${name} starts` : `${name} is down`)
   }
 
-  #moved(place: string, sum: number): boolean {
-    if (this.#sums.get(place) === sum) return false
-    this.#sums.set(place, sum)
+  #moved(subject: string, sum: number): boolean {
+    if (this.#sums.get(subject) === sum) return false
+    this.#sums.set(subject, sum)
     return true
   }
 

@@ -49,23 +49,23 @@ export class MessageTeller {
     )
   }
 
-  #isNews(place: string, what: string): boolean {
-    if (this.#said.get(place) === what) return false
-    this.#said.set(place, what)
+  #isNews(subject: string, what: string): boolean {
+    if (this.#said.get(subject) === what) return false
+    this.#said.set(subject, what)
     return true
   }
 
-  #chainWords(place: string, message: ChainMessage): Words {
+  #chainWords(subject: string, message: ChainMessage): Words {
     const { type } = message
     if (type === 'append') {
-      const news = this.#isNews(`${place} append`, `${message.upstreamDurable} ${message.commit}`)
+      const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
       const [first, last] = [message.entries[0]?.seq, message.entries.at(-1)?.seq]
       if (first !== undefined)
         return { kind: type, label: `append ${first === last ? first : `${first}..${last}`}`, routine: false }
       return { kind: type, label: `append, durable ${message.upstreamDurable}`, routine: !news }
     }
     if (type === 'ack') {
-      const news = this.#isNews(`${place} ack`, `${message.commit} ${message.received}`)
+      const news = this.#isNews(`${subject} ack`, `${message.commit} ${message.received}`)
       return { kind: type, label: `ack ${message.commit}`, routine: !news }
     }
     if (type === 'version-reply') return words(type, `version-reply ${message.commit ?? 'none'}`)
@@ -74,19 +74,19 @@ export class MessageTeller {
     return words(type, type)
   }
 
-  #peerWords(place: string, message: PeerMessage): Words {
+  #peerWords(subject: string, message: PeerMessage): Words {
     if (message.type === 'heard') return { kind: 'heard', label: 'heard', routine: true }
     if (message.type === 'forward') return words('forward', `forward ${commandText(message.command)}`)
     if (message.type === 'rejected') return words('rejected', 'rejected')
-    return this.#raftWords(place, message.message)
+    return this.#raftWords(subject, message.message)
   }
 
-  #raftWords(place: string, message: RaftMessage): Words {
+  #raftWords(subject: string, message: RaftMessage): Words {
     const { type, term } = message
     switch (type) {
       case 'append-entries': {
         const [first, last] = [message.entries[0]?.index, message.entries.at(-1)?.index]
-        const news = this.#isNews(`${place} append`, `${term} ${message.commit}`)
+        const news = this.#isNews(`${subject} append`, `${term} ${message.commit}`)
         if (first !== undefined)
           return words(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)
         return { kind: type, label: `heartbeat commit ${message.commit}`, routine: !news }
@@ -94,7 +94,7 @@ export class MessageTeller {
       case 'append-reply': {
         const { outcome } = message
         if (outcome.type === 'conflict') return words(type, `conflict at ${outcome.prevIndex}`)
-        const news = this.#isNews(`${place} reply`, `${term} ${outcome.index}`)
+        const news = this.#isNews(`${subject} reply`, `${term} ${outcome.index}`)
         return { kind: type, label: `matched ${outcome.index}`, routine: !news }
       }
       case 'vote-reply':

@@ -171,9 +171,9 @@ export class Run {
    */
   async advance(untilUs: number, stop: () => boolean = () => false): Promise<boolean> {
     const { scheduler } = this.cluster
-    if (scheduler.unsettled) await scheduler.settle()
+    if (scheduler.hasPromises) await scheduler.runPromises()
     while (scheduler.step(untilUs)) {
-      if (scheduler.unsettled) await scheduler.settle()
+      if (scheduler.hasPromises) await scheduler.runPromises()
       this.#look()
       if (stop()) return true
       if (this.#breathe !== null && scheduler.count % BREATHE_EVENTS === 0) await this.#breathe()
@@ -196,7 +196,7 @@ export class Run {
   /** Lets time pass up to this moment without any event, for an action between two events of one moment. */
   async pass(untilUs: number): Promise<void> {
     const { scheduler } = this.cluster
-    if (scheduler.unsettled) await scheduler.settle()
+    if (scheduler.hasPromises) await scheduler.runPromises()
     scheduler.pass(untilUs)
   }
 

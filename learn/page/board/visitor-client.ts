@@ -104,7 +104,7 @@ export class VisitorClient {
 
   #submit(id: number, operation: ClientOperation, { input, command }: Asked): void {
     const common = {
-      place: { type: 'slot', slot: slotOf(operation.key as Key) } as const,
+      destination: { type: 'slot', slot: slotOf(operation.key as Key) } as const,
       timeoutMs: TIMEOUT_MS,
       bytes: 64,
     }

@@ -81,7 +81,7 @@ export class Lane implements ShownLane {
     const { cluster, conditions, record } = this
     cluster.boot()
     while (!cluster.isWhole) yield await this.#pass()
-    this.#place()
+    this.#locate()
     yield* this.#warmUp()
     this.#start()
     for (let atMs = 0; this.recordedMs < lengthMsOf(conditions); atMs += STEP_MS) {
@@ -116,7 +116,7 @@ export class Lane implements ShownLane {
   }
 
   /** Gives each process its site. The coordinator is at site A. */
-  #place(): void {
+  #locate(): void {
     const { cluster } = this
     this.#replicas = cluster.members()
     this.#names = [...this.#replicas, ...cluster.clients].map(({ process }) => process.name)
@@ -228,7 +228,7 @@ export class Lane implements ShownLane {
       failed: (error) => this.cluster.fail('bug', error.message),
     }
     const common = {
-      place: { type: 'slot', slot: slotOf(key as Key) },
+      destination: { type: 'slot', slot: slotOf(key as Key) },
       timeoutMs: TIMEOUT_MS,
       bytes: 64,
     } as const

@@ -21,7 +21,7 @@ export function whoCanWin(texts: Readonly<Record<string, string>>): readonly Sta
     const board = new RaftBoard({ logs })
     board.draw(`${id} is the first whose timer runs out.`)
     board.stand(id)
-    board.settle(() => board.leaders.length > 0)
+    board.deliverAll(() => board.leaders.length > 0)
     const won = board.leaders.includes(id)
     if (won) winners.push(id)
     board.draw(won ? `${id} is elected.` : `${id} is not elected.`, { tone: won ? 'good' : 'plain' })

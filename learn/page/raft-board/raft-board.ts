@@ -147,7 +147,7 @@ export class RaftBoard {
    *
    * @returns all messages that were delivered.
    */
-  settle(until: () => boolean = () => false): readonly Travelling[] {
+  deliverAll(until: () => boolean = () => false): readonly Travelling[] {
     const delivered: Travelling[] = []
     for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++) {
       const messages = this.#inFlight

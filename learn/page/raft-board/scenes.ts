@@ -17,7 +17,7 @@ export function whyNotTheLongest({
     'S1 led terms 5, 6 and 7. Its entry of term 5 reached all three. Its entries of terms 6 and 7 reached no other server.',
   )
   board.stand('S2')
-  board.settle()
+  board.deliverAll()
   board.draw(
     'S2 leads term 8. Its entry is on two of three disks. So it is committed, and clients may have their answer.',
   )
@@ -25,10 +25,10 @@ export function whyNotTheLongest({
   board.restart('S1')
   board.draw('Now S2 crashes, and S1 comes back. S1 has the longest log: 5 6 7, where S3 has 5 8.')
   board.stand('S1')
-  board.settle()
+  board.deliverAll()
   board.draw('S1 asked in term 7, and learns that term 8 has begun. It asks again in a newer term.')
   board.stand('S1')
-  board.settle()
+  board.deliverAll()
   if (board.violation !== null) return board.frames
   board.draw(
     'S1 gets no vote, because its last entry has term 7, and the last entry of S3 has term 8. The committed entry is safe.',
@@ -39,7 +39,7 @@ export function whyNotTheLongest({
   )
   board.restart('S2')
   board.stand('S3')
-  board.settle()
+  board.deliverAll()
   board.draw(
     'S3 is elected instead. S1 deletes its entries of terms 6 and 7, which were never committed, and takes the entry of term 8.',
     {
@@ -73,11 +73,11 @@ export function fastBackup(which: BackupCase): readonly StageFrame[] {
   board.cut('S1', 'S3')
   board.draw('S1 has been away. S2 and S3 have 4 6 6.')
   board.stand('S2')
-  board.settle()
+  board.deliverAll()
   board.heal()
   board.draw('S2 leads term 7 and S1 is back. S2 does not know what S1 has.')
   board.heartbeat('S2')
-  board.settle()
+  board.deliverAll()
   board.draw(`${BACKED_UP[which]} One refusal was enough.`, { tone: 'good', cites: 'Raft §5.3' })
   return board.frames
 }
@@ -88,10 +88,10 @@ export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): r
   board.cut('S1', 'S3')
   board.draw('There are three empty servers. S1 and S3 cannot reach each other, but both can reach S2.')
   board.stand('S1')
-  board.settle(() => board.leaders.includes('S1'))
+  board.deliverAll(() => board.leaders.includes('S1'))
   board.cut('S1', 'S2')
   board.crash('S2')
-  board.settle()
+  board.deliverAll()
   board.draw(
     'S1 leads term 1, with its own vote and the vote of S2. Before any server learns of this, S1 is cut off, and S2 crashes.',
   )
@@ -103,10 +103,10 @@ export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): r
   )
   board.stand('S3')
   if (forgetful) return twoLeaders(board)
-  board.settle()
+  board.deliverAll()
   board.draw('S3 asked in term 0, and learns that term 1 has begun. It asks again in a newer term.')
   board.stand('S3')
-  board.settle()
+  board.deliverAll()
   board.draw(
     'S3 leads term 2, and S1 still believes that it leads term 1. Each term has one leader, and S1 cannot commit anything.',
     {
@@ -118,14 +118,14 @@ export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): r
 }
 
 function twoLeaders(board: RaftBoard): readonly StageFrame[] {
-  board.settle(() => board.leaders.includes('S3'))
+  board.deliverAll(() => board.leaders.includes('S3'))
   board.draw('S2 has voted twice in term 1. So S3 leads this term as well, and the term has two leaders.', {
     tone: 'bad',
     cites: 'Raft §5.2',
   })
   board.heal()
   board.heartbeat('S1')
-  board.settle()
+  board.deliverAll()
   return board.frames
 }
 
@@ -138,7 +138,7 @@ export function lateSnapshot(): readonly StageFrame[] {
   board.crash('S3')
   board.draw('S3 is down. It has one entry.')
   board.stand('S1')
-  board.settle()
+  board.deliverAll()
   board.compact('S1')
   board.draw('S1 replaces all committed entries by a snapshot. It no longer has the entries that S3 lacks.', {
     cites: 'Raft §7',
@@ -146,10 +146,10 @@ export function lateSnapshot(): readonly StageFrame[] {
   board.restart('S3')
   board.draw('S3 comes back. A client sends S1 another command.')
   board.propose('S1', 'a')
-  const sent = board.settle().filter(({ message }) => message.type === 'snapshot-chunk')
+  const sent = board.deliverAll().filter(({ message }) => message.type === 'snapshot-chunk')
   board.draw('S3 has taken the snapshot, and then the entry after it.', { tone: 'good' })
   for (const message of sent) board.again(message)
-  board.settle()
+  board.deliverAll()
   board.draw(
     'An old copy of the snapshot has arrived. S3 already had newer entries, so it changed nothing.',
     {

@@ -15,7 +15,7 @@ import type { StageArrow, StageFrame, StageNode, StageTone } from '../stage/fram
 import { arrow, plainNode, Story } from '../stage/story.ts'
 import { nameOfRequest, textOfEvent, textOfResponse } from './texts.ts'
 
-interface Member {
+interface StageMember {
   readonly name: string
   readonly tree: ZnodeTree
   readonly queue: RequestQueue
@@ -23,7 +23,7 @@ interface Member {
 
 interface Client {
   readonly name: string
-  member: Member
+  member: StageMember
   connection: number
   session: bigint
   xid: number
@@ -43,7 +43,7 @@ const bytesOf = (text: string) => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
 
 export class ZnodeStage {
-  readonly #members = new Map<string, Member>()
+  readonly #members = new Map<string, StageMember>()
   readonly #clients = new Map<string, Client>()
   readonly #log: Command[] = []
   readonly #story: Story
@@ -148,7 +148,7 @@ export class ZnodeStage {
     return client
   }
 
-  #member(name: string): Member {
+  #member(name: string): StageMember {
     const member = this.#members.get(name)
     if (member === undefined) throw new RangeError(`no member ${name} on this stage`)
     return member
@@ -223,7 +223,7 @@ export class ZnodeStage {
   }
 }
 
-function notesOf({ tree }: Member): readonly string[] {
+function notesOf({ tree }: StageMember): readonly string[] {
   const znodes = [...tree.nodes].filter(([path]) => !FOUNDED.includes(path))
   return [
     `zxid ${tree.zxid}`,

@@ -21,7 +21,7 @@ interface NatsGatewayOptions {
   readonly version: string
   /** Whether to publish every change. One gateway of a cluster should. */
   readonly feed: boolean
-  readonly log: {
+  readonly logger: {
     info(facts: object, text: string): void
     warn(facts: object, text: string): void
   }
@@ -69,7 +69,7 @@ const FEED_RETRY_MS = 1_000
  */
 export async function openNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   checkNodeName('cluster', options.cluster)
-  const { cluster, url, log } = options
+  const { cluster, url, logger } = options
   const connection = await connectNats({ url, name: `catenary ${cluster} gateway` })
   const service = await connection.services.add({
     name: `catenary-${cluster}`,
@@ -92,7 +92,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
     connection,
     cluster,
     feed: options.feed,
-    warn: (facts, text) => log.warn(facts, text),
+    warn: (facts, text) => logger.warn(facts, text),
   })
   let connected = true
   void reportConnection(connection, options, (now) => {
@@ -106,7 +106,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
       feed?.close()
       await stopService(service)
       await connection.drain().catch(() => {})
-      log.info({ broker: withoutSecrets(url) }, 'the gateway has stopped')
+      logger.info({ broker: withoutSecrets(url) }, 'the gateway has stopped')
     },
   }
 }
@@ -116,14 +116,14 @@ const stopService = (service: Service) => service.stop().catch(() => null)
 
 async function reportConnection(
   connection: NatsConnection,
-  { log, url }: NatsGatewayOptions,
+  { logger, url }: NatsGatewayOptions,
   onChange: (connected: boolean) => void,
 ): Promise<void> {
   const broker = withoutSecrets(url)
   for await (const { type } of connection.status()) {
     if (type === 'disconnect' || type === 'reconnect') onChange(type === 'reconnect')
-    if (type === 'disconnect') log.warn({ broker }, 'the broker was lost: connecting again')
-    else if (type === 'reconnect') log.info({ broker }, 'connected to a broker again')
+    if (type === 'disconnect') logger.warn({ broker }, 'the broker was lost: connecting again')
+    else if (type === 'reconnect') logger.info({ broker }, 'connected to a broker again')
   }
 }
 
@@ -131,17 +131,17 @@ async function reportConnection(
 class Desk {
   readonly #connection: NatsConnection
   readonly #client: Client
-  readonly #log: NatsGatewayOptions['log']
+  readonly #logger: NatsGatewayOptions['logger']
   #atWork = 0
   /** Number of waiting requests for changes. */
   #waiting = 0
   #answered = 0
   #failed = 0
 
-  constructor(connection: NatsConnection, { client, log }: NatsGatewayOptions) {
+  constructor(connection: NatsConnection, { client, logger }: NatsGatewayOptions) {
     this.#connection = connection
     this.#client = client
-    this.#log = log
+    this.#logger = logger
   }
 
   get counts() {
@@ -169,7 +169,7 @@ class Desk {
     } catch (error) {
       this.#failed++
       if (error instanceof StoreError) return respondError(message, error)
-      this.#log.warn({ err: error, endpoint: name }, 'a request failed in a way that nobody expected')
+      this.#logger.warn({ err: error, endpoint: name }, 'a request failed in a way that nobody expected')
       message.respondError(500, 'the request failed; the log of the gateway says why')
     } finally {
       this.#atWork--
@@ -241,14 +241,14 @@ class FeedPublisher {
   }
 
   async #run(): Promise<void> {
-    const { client, log } = this.#options
+    const { client, logger } = this.#options
     let how: WatchOptions = {}
     while (!this.#closed) {
       const watch = client.watch('', how)
       this.#watch = watch
       try {
         await watch.ready()
-        log.info({ positions: watch.positions }, 'changes are published from here on')
+        logger.info({ positions: watch.positions }, 'changes are published from here on')
         for (;;) {
           const page = await watch.nextPage()
           if (page.length === 0) return
@@ -259,7 +259,7 @@ class FeedPublisher {
         if (this.#closed) return
         const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
         how = isLost ? {} : { fromSeq: watch.positions }
-        log.warn(
+        logger.warn(
           { err: error },
           isLost ? 'the feed has a gap: it begins anew' : 'the feed waits, and goes on where it was',
         )

@@ -17,12 +17,12 @@ import { ReplyError } from './reply-error.ts'
 const TRIES_MAX = 10
 
 export class ClusterLibraries implements LibraryKeeper {
-  readonly #log: Logger
+  readonly #logger: Logger
   #client: CoordinatorClient | null = null
   #stop: Stop = () => {}
 
-  constructor(log: Logger) {
-    this.#log = log
+  constructor(logger: Logger) {
+    this.#logger = logger
   }
 
   follow(client: CoordinatorClient): void {
@@ -33,7 +33,7 @@ export class ClusterLibraries implements LibraryKeeper {
         learnLibraries(librariesIn(znode))
       } catch (error) {
         if (!(error instanceof ReplyError)) throw error
-        this.#log.error({ znode: PATHS.functions }, `functions stay as they were: ${error.message}`)
+        this.#logger.error({ znode: PATHS.functions }, `functions stay as they were: ${error.message}`)
       }
     })
   }

@@ -21,7 +21,7 @@ interface KeptPart {
   readonly value: Uint8Array
 }
 
-export interface Member {
+export interface CollectionMember {
   readonly name: string
   readonly value: Uint8Array
   /** The place of the member in the order of all members: 1 to 2^32 - 1. */
@@ -99,7 +99,7 @@ export class Collection {
   }
 
   /** Yields the members from a place on. */
-  *members(place = 0): Generator<Member, void> {
+  *members(place = 0): Generator<CollectionMember, void> {
     for (const { id, value } of this.parts(this.#member, placeText(place))) {
       const name = id.slice(PLACE_BYTES)
       yield { name, value, place: placeOf(name) }
@@ -111,24 +111,24 @@ export class Collection {
    *
    * @param random - returns a number from 0 up to, but without, 1.
    */
-  draw(count: number, random: () => number, repeats = false): readonly Member[] {
+  draw(count: number, random: () => number, repeats = false): readonly CollectionMember[] {
     if (this.size > SHUFFLED_MAX && count * NEIGHBOURS < this.size)
       return this.#drawFew(count, random, repeats)
     const all = [...this.members()]
     const below = (most: number) => Math.floor(random() * most)
-    if (repeats) return Array.from({ length: count }, () => all[below(all.length)] as Member)
-    const drawn: Member[] = []
+    if (repeats) return Array.from({ length: count }, () => all[below(all.length)] as CollectionMember)
+    const drawn: CollectionMember[] = []
     for (let i = 0; i < count && all.length > 0; i++) {
       const at = below(all.length)
-      drawn.push(all[at] as Member)
-      all[at] = all.at(-1) as Member
+      drawn.push(all[at] as CollectionMember)
+      all[at] = all.at(-1) as CollectionMember
       all.pop()
     }
     return drawn
   }
 
-  #drawFew(count: number, random: () => number, repeats: boolean): readonly Member[] {
-    const drawn: Member[] = []
+  #drawFew(count: number, random: () => number, repeats: boolean): readonly CollectionMember[] {
+    const drawn: CollectionMember[] = []
     const names = new Set<string>()
     while (drawn.length < count) {
       const member = this.#drawOne(random)
@@ -140,7 +140,7 @@ export class Collection {
   }
 
   /** Draws one of the members that follow a random place: the first of them may have much room before it. */
-  #drawOne(random: () => number): Member {
+  #drawOne(random: () => number): CollectionMember {
     let skipped = Math.floor(random() * NEIGHBOURS)
     for (let place = Math.floor(random() * 2 ** 32); ; place = 0)
       for (const member of this.members(place)) if (skipped-- <= 0) return member

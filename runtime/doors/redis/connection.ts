@@ -19,7 +19,8 @@ import { commandOf } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
-import { type Answer, isTask, refuseWhileSubscribed, type Session, type SessionCommand } from './session.ts'
+import type { Answer, RedisSession, SessionCommand } from './session.ts'
+import { isTask, refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Slice } from './slice.ts'
 import type { Strangers } from './strangers.ts'
@@ -30,7 +31,7 @@ const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** What a connection needs of its door, besides what commands may use. */
-export interface Host extends QueueDoor {
+export interface ConnectionDoor extends QueueDoor {
   /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
   readonly reply: ReplyWriter
   readonly strangers: Strangers
@@ -46,9 +47,9 @@ export interface Host extends QueueDoor {
   onBug(error: unknown): void
 }
 
-export class Connection extends ClientState implements Session {
+export class Connection extends ClientState implements RedisSession {
   readonly id: number
-  readonly door: Host
+  readonly door: ConnectionDoor
   readonly remote: string
   readonly local: string
   readonly follows: boolean
@@ -77,7 +78,7 @@ export class Connection extends ClientState implements Session {
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
-  constructor(door: Host, socket: Socket, { id, follows }: { id: number; follows: boolean }) {
+  constructor(door: ConnectionDoor, socket: Socket, { id, follows }: { id: number; follows: boolean }) {
     super()
     this.door = door
     this.id = id

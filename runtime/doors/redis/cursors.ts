@@ -9,7 +9,7 @@
 import { createHash, randomInt } from 'node:crypto'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 
-export interface Place {
+export interface ScanPlace {
   readonly chain: ChainId
   /** The last key that was shown; null: none yet. */
   readonly after: Key | null
@@ -26,7 +26,7 @@ const hashOf = (text: string, bound: number): number =>
 
 export class Cursors {
   readonly #owner: number
-  readonly #scans = new Map<number, { readonly cursor: string; readonly place: Place }>()
+  readonly #scans = new Map<number, { readonly cursor: string; readonly place: ScanPlace }>()
 
   /** Makes the cursors of the user with this name. */
   constructor(owner: string) {
@@ -38,7 +38,7 @@ export class Cursors {
    * @param before - the cursor that the client sent.
    * @param next - the key that follows `place`; null if `place` is the beginning of a chain.
    */
-  add(before: string, place: Place, next: Key | null): string {
+  add(before: string, place: ScanPlace, next: Key | null): string {
     const scan = before === '0' ? randomInt(1, SCANS) : Number(before) % SCANS
     const anchor = anchorOf(place.chain, next) * CHAINS + numberOf(place.chain)
     const cursor = String((anchor * OWNERS + this.#owner) * SCANS + scan)
@@ -53,7 +53,7 @@ export class Cursors {
   }
 
   /** Where this server was in the scan at its last answer; `isExact`: no other server has answered since. */
-  lastOf(cursor: string): { readonly place: Place; readonly isExact: boolean } | null {
+  lastOf(cursor: string): { readonly place: ScanPlace; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS)
     return last === undefined ? null : { place: last.place, isExact: last.cursor === cursor }
   }

@@ -17,7 +17,7 @@ import type { NodeTls } from '../../security/tls.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
 import { Channels } from './channels.ts'
 import { type Command, isWrite } from './command.ts'
-import { Connection, type Host } from './connection.ts'
+import { Connection, type ConnectionDoor } from './connection.ts'
 import { Cursors } from './cursors.ts'
 import { DATABASES } from './databases.ts'
 import { failureText } from './failures.ts'
@@ -74,7 +74,7 @@ export interface RedisDoorOptions {
   readonly onBug: (error: unknown) => void
 }
 
-export class Door implements Host {
+export class Door implements ConnectionDoor {
   readonly store: RedisStore
   readonly topology: Topology
   readonly access: Access

@@ -30,12 +30,12 @@ import { ReplyError } from './reply-error.ts'
 import { type Replies, ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import { runCommand } from './run-command.ts'
-import type { DoorServices, Session } from './session.ts'
+import type { DoorServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
 /** The parts of a session that decide about the replies. */
-type Asker = Pick<Session, 'protocol' | 'principal'>
+type Asker = Pick<RedisSession, 'protocol' | 'principal'>
 
 const NOTHING_WATCHED: Watched = new Map()
 
@@ -218,7 +218,7 @@ export const asOperation = (request: Request, asker: Asker): HeadOperation => ({
  * @throws {ReplyError} the program as a whole was refused.
  */
 export async function runTogether(
-  session: Session,
+  session: RedisSession,
   chain: ChainId,
   requests: readonly Request[],
   watched?: Watched,
@@ -230,7 +230,7 @@ export async function runTogether(
 }
 
 /** Finds the chain of a transaction and runs it there. Returns and throws as `runTogether` does. */
-export async function runTransaction(session: Session, requests: readonly Request[], watched: Watched) {
+export async function runTransaction(session: RedisSession, requests: readonly Request[], watched: Watched) {
   const keys = [...keysOfAll(requests), ...watched.keys()]
   if (keys.length === 0) return runWithoutKeys(requests, session)
   // A server that can carry out a write can also answer the reads.
@@ -258,7 +258,7 @@ export function repliesOfRead(result: ReadResult, count: number): Replies | null
 }
 
 /** Runs requests that name no key, such as a script that only calculates. */
-export function runWithoutKeys(requests: readonly Request[], session: Session): Replies {
+export function runWithoutKeys(requests: readonly Request[], session: RedisSession): Replies {
   const { door } = session
   const state = { newest: () => null, newestFrom: () => [], seq: NO_SEQ, wallMs: asMillis(door.wallMs()) }
   const { reply } = runProgram(new Program(requests, session), state)

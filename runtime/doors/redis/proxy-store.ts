@@ -2,7 +2,7 @@
  * A store with the keys of all servers. It asks other servers through a native client, which also retries.
  */
 import { randomBytes } from 'node:crypto'
-import type { Operation, Place } from '../../../client/core/events.ts'
+import type { Destination, Operation } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { createClientState } from '../../../client/core/state.ts'
 import { Engine } from '../../../client/engine.ts'
@@ -124,9 +124,9 @@ export class ProxyStore implements RedisStore {
     done: (result: Result | Failure) => void,
   ): void {
     const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
-    const place = placeOf(chain, command)
+    const destination = destinationOf(chain, command)
     const consistency = { type: 'strong' } as const
-    const request = { type: 'read', place, command, consistency, policy: 'spread', bytes } as const
+    const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
     this.#submit((id) => ({ ...request, id, timeoutMs: TIMEOUT_MS }), done)
   }
 
@@ -137,8 +137,8 @@ export class ProxyStore implements RedisStore {
       onEnd(result)
     }
     count(1)
-    const [place, bytes] = [placeOf(chain, command), 64 + bytesOfCommand(command)]
-    this.#submit((id) => ({ id, type: 'write', place, command, bytes, timeoutMs: TIMEOUT_MS }), done)
+    const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
+    this.#submit((id) => ({ id, type: 'write', destination, command, bytes, timeoutMs: TIMEOUT_MS }), done)
   }
 
   /** Gives a request to the client. The order of calls is kept, and so that of a connection's requests. */
@@ -192,7 +192,7 @@ export class ProxyStore implements RedisStore {
 }
 
 /** Lets a request follow its keys if their slot moves. */
-function placeOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Place {
+function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Destination {
   const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
   return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
 }

@@ -9,7 +9,7 @@ import { Program, repliesOfRead } from './program.ts'
 import { WRONG_TYPE } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
-import type { DoorServices, Session } from './session.ts'
+import type { DoorServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import type { Slice } from './slice.ts'
 import { spaceOf } from './space.ts'
@@ -54,7 +54,7 @@ const NO_ARGUMENTS = new Args()
 const APART: ReadonlySet<Failure['code']> = new Set(['TOO_LARGE', 'WRONG_CHAIN', 'CROSS_CHAIN'])
 
 export class ReadRuns {
-  readonly #session: Session
+  readonly #session: RedisSession
   readonly #door: DoorServices
   readonly #answered: () => void
   readonly #slice: Slice
@@ -66,7 +66,7 @@ export class ReadRuns {
   #keysMax: number = LIMITS.readKeysFirst
 
   /** The store calls `answered` from inside. The slice limits the time for writing replies. */
-  constructor(session: Session, answered: () => void, slice: Slice) {
+  constructor(session: RedisSession, answered: () => void, slice: Slice) {
     this.#session = session
     this.#door = session.door
     this.#slice = slice

@@ -25,15 +25,15 @@ import type { Tracking } from './tracking.ts'
 export type Answer = (reply: ReplyWriter) => void
 
 /** Carries out a command that concerns the connection or the server, not the keys. Throws `ReplyError`. */
-export type Now = (session: Session, args: Args, reply: ReplyWriter) => void
+export type Now = (session: RedisSession, args: Args, reply: ReplyWriter) => void
 
 export interface SessionCommand extends Command {
   readonly now?: Now
   /** Carries the command out asynchronously. If it has `now`, too, only a door that is a proxy uses this. */
-  readonly task?: (session: Session, args: Args) => Promise<Answer>
+  readonly task?: (session: RedisSession, args: Args) => Promise<Answer>
 }
 
-export interface Session extends ClientState {
+export interface RedisSession extends ClientState {
   readonly id: number
   readonly remote: string
   readonly local: string
@@ -67,7 +67,7 @@ export interface DoorServices {
   /** Whether it answers for keys of other servers by asking them. */
   readonly proxies: boolean
   readonly port: number
-  readonly sessions: Iterable<Session>
+  readonly sessions: Iterable<RedisSession>
   readonly sessionCount: number
   /** Each user has cursors of their own: many scans of one do not end those of another. */
   cursorsOf(principal: Principal): Cursors
@@ -89,11 +89,15 @@ export interface DoorServices {
   /** Writes to a chain. @throws {ReplyError} the store has failed. */
   write(chain: ChainId, command: WriteCommand): Promise<WriteResult>
   /** Runs requests in one piece. @returns their replies; null if a watched key has changed. */
-  runTransaction(session: Session, requests: readonly Request[], watched: Watched): Promise<Replies | null>
+  runTransaction(
+    session: RedisSession,
+    requests: readonly Request[],
+    watched: Watched,
+  ): Promise<Replies | null>
 }
 
 /** Whether clients see this server as a replica. */
-export const isReplica = ({ door, follows }: Pick<Session, 'door' | 'follows'>): boolean =>
+export const isReplica = ({ door, follows }: Pick<RedisSession, 'door' | 'follows'>): boolean =>
   !door.proxies && (follows || !door.topology.leadsAny)
 
 export const isTask = (
@@ -103,7 +107,7 @@ export const isTask = (
   command.task !== undefined && (command.now === undefined || proxies)
 
 /** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
-export function refuseWhileSubscribed(session: Session, command: Command, args: Args): void {
+export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {
   if (session.protocol === 3 || !session.isSubscribed) return
   if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
   throw new ReplyError(

@@ -35,7 +35,7 @@ import {
   type DoorPorts,
 } from './client-connection.ts'
 import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
-import { Places } from './places.ts'
+import { ConnectionPlaces } from './places.ts'
 import type { ServerSight } from './server-sight.ts'
 import { DoorTraffic } from './traffic.ts'
 
@@ -110,7 +110,7 @@ export class ZookeeperDoor {
   readonly #connections = new Map<number, ClientConnection>()
   /** Closed connections with unsent bytes, and the time at which they are given up. */
   readonly #closing = new Map<ClientConnection, number>()
-  readonly #places: Places
+  readonly #places: ConnectionPlaces
   readonly #held: HeldBytes
   /** Connections with output of this turn. */
   readonly #dirty = new Set<ClientConnection>()
@@ -121,7 +121,7 @@ export class ZookeeperDoor {
     this.#options = options
     this.#services = options.services
     this.#held = new HeldBytes(options.limits.heldBytesMax)
-    this.#places = new Places(options.limits.maxClientConnections)
+    this.#places = new ConnectionPlaces(options.limits.maxClientConnections)
     const { timers } = options.ports
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }

@@ -36,7 +36,8 @@ export const TRACE_MASK = 306n
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
-  envi: ({ host }) => `Environment:\n${pairLines([['zookeeper.version', VERSION], ...host.environment()])}`,
+  envi: ({ processFacts }) =>
+    `Environment:\n${pairLines([['zookeeper.version', VERSION], ...processFacts.environment()])}`,
   gtmk: (_, effects) => String(effects.traceMask),
   stmk: (_, effects, argument) => {
     effects.traceMask = new DataView(argument.buffer, argument.byteOffset).getBigInt64(0)
@@ -48,13 +49,14 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
   srvr: (sight) => VERSION_LINE + serverLines(sight),
   stat: (sight) => `${VERSION_LINE}Clients:\n${clientLines(sight)}\n${serverLines(sight)}`,
   cons: (sight) => `${connectionLines(sight)}\n`,
-  conf: ({ host }) => pairLines(host.configuration()),
+  conf: ({ processFacts }) => pairLines(processFacts.configuration()),
   mntr: monitorLines,
   dump,
   wchs: watchSummary,
   wchc: watchesByConnection,
   wchp: watchesByPath,
-  dirs: ({ host }) => `datadir_size: ${host.dataBytes()}\nlogdir_size: ${host.logBytes()}\n`,
+  dirs: ({ processFacts }) =>
+    `datadir_size: ${processFacts.dataBytes()}\nlogdir_size: ${processFacts.logBytes()}\n`,
   srst: (_, effects) => {
     effects.resetServer()
     return 'Server stats reset.\n'

@@ -16,7 +16,7 @@ const TRIALS_MAX = 1000
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
-export class Places {
+export class ConnectionPlaces {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
   readonly #networks = new AddressCounts(STRANGERS_MAX / 2, STRANGERS_MAX)

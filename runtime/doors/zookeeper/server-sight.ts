@@ -27,7 +27,7 @@ export interface ServerFacts {
 }
 
 /** The facts that only the process knows. */
-export interface HostFacts {
+export interface ProcessFacts {
   configuration(): Pairs
   environment(): Pairs
   /** Size of snapshots and log on the disk. */
@@ -37,7 +37,7 @@ export interface HostFacts {
   fileDescriptors(): { readonly open: number; readonly max: number } | null
 }
 
-export const NO_HOST: HostFacts = {
+export const NO_PROCESS_FACTS: ProcessFacts = {
   configuration: () => [],
   environment: () => [],
   dataBytes: () => 0,
@@ -60,7 +60,7 @@ export interface ConnectionSight {
 
 export interface ServerSight {
   readonly facts: ServerFacts
-  readonly host: HostFacts
+  readonly processFacts: ProcessFacts
   readonly connections: readonly ConnectionSight[]
   readonly sessions: readonly Session[]
   readonly watches: WatchTable

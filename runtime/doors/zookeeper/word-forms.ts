@@ -97,7 +97,7 @@ export function monitorLines(sight: ServerSight): string {
     ['log_entries', facts.logEntries],
     ['snapshot_zxid', facts.snapshotZxid],
   ]
-  const descriptors = sight.host.fileDescriptors()
+  const descriptors = sight.processFacts.fileDescriptors()
   if (descriptors !== null)
     lines.push(
       ['open_file_descriptor_count', descriptors.open],

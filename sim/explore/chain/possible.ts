@@ -31,7 +31,7 @@ export interface ChainParts {
   readonly judge: Judge
 }
 
-interface Places {
+interface ServerLives {
   readonly lives: readonly number[]
   readonly named: readonly boolean[]
 }
@@ -40,7 +40,7 @@ interface Places {
 export class Possible {
   readonly #parts: ChainParts
   readonly #row: Row
-  readonly #places: (Places | undefined)[] = []
+  readonly #places: (ServerLives | undefined)[] = []
 
   constructor(parts: ChainParts) {
     this.#parts = parts
@@ -129,7 +129,7 @@ export class Possible {
    * Reads from the coordinator's state which life of each server is registered, and whether the configuration
    * names it.
    */
-  #placesOf(tree: number): Places {
+  #placesOf(tree: number): ServerLives {
     const known = this.#places[tree]
     if (known !== undefined) return known
     const { config, servers } = this.#parts.coordinator.tree(tree)

@@ -129,8 +129,8 @@ export const RETRY_MS = 250
 const BEGINNING_MS = 10_000
 
 /**
- * Leaves out what makes no difference to a replica: counters, the memory of a look-up (`place`), the measured
- * hop of bounded-age reads (there are none here) and limits, which are constant.
+ * Leaves out what makes no difference to a replica: counters, the memory of a look-up (`selfCache`), the
+ * measured hop of bounded-age reads (there are none here) and limits, which are constant.
  *
  * A point in time is written as its age, and an age only up to the limit that it is compared with: beyond
  * that limit it makes no difference until the time is set anew. Some times are compared at ticks only. Those
@@ -144,7 +144,7 @@ function rulesAt(nowMs: number): CanonicalRules {
   return {
     properties: {
       counters: 'skip',
-      place: 'skip',
+      selfCache: 'skip',
       hopMs: 'skip',
       limits: 'skip',
       procedures: 'skip', // none are called

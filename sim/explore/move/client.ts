@@ -87,12 +87,12 @@ const heard = ({ nowMs }: ClientState, message: ServerMessage): ClientEvent => (
 function eventOf(state: ClientState, cause: ClientCause, sent: Try | null): ClientEvent {
   const { nowMs } = state
   if (cause.type === 'increment') {
-    const place = { type: 'slot', slot: slotOf(cause.key) } as const
+    const destination = { type: 'slot', slot: slotOf(cause.key) } as const
     const command = { type: 'increment', key: cause.key, by: 1 } as const
     const operation = {
       type: 'write',
       id: asRequestId(1),
-      place,
+      destination,
       command,
       timeoutMs: FOREVER,
       bytes: 0,

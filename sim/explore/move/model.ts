@@ -55,10 +55,10 @@ export class MoveModel implements Model {
   /** Links the chains, opens a session for each write, counts both keys to 1, and syncs all disks. */
   #begin(): void {
     const chains = this.#chains
-    const settle = () => {
+    const runUntilQuiet = () => {
       while (!this.#isQuiet) this.#progress.find(({ isPossible }) => isPossible())?.perform()
     }
-    settle()
+    runUntilQuiet()
     for (const head of CHAINS.flatMap((chain) => chains.headOf(chain) ?? [])) {
       const commands: WriteCommand[] = Array(this.#scope.writes).fill({ type: 'open-session' })
       if (head.chain === chains.owner) {
@@ -69,7 +69,7 @@ export class MoveModel implements Model {
       const write = { type: 'write', request: asRequestId(0), owner: OPERATORS, identity: null } as const
       for (const command of commands) chains.give(head, chains.step({ ...write, command }))
     }
-    settle()
+    runUntilQuiet()
     for (const server of chains.servers) {
       do chains.give(server, chains.event({ type: 'sync' }))
       while (chains.stateOf(server).canSync)

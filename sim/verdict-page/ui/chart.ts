@@ -127,8 +127,8 @@ function drawFrame(window: Window, ticks: readonly Tick[]): void {
     const [y, h] = [AXIS + (laneRows[i] ?? 0) * rowHeight - top, rows * rowHeight]
     if (y > height || y + h < 0) return
     if (i % 2 === 1) shape('rect', { x: 0, y, width: side, height: h, class: 'lane-b' }, frame)
-    const place = { x: 14, y: y + 7 + barHeight(shown) / 2 + 4.5, class: 'lane-text' }
-    const text = shape('text', place, frame, fitting(name, name.length * 7.4, side - 20))
+    const anchor = { x: 14, y: y + 7 + barHeight(shown) / 2 + 4.5, class: 'lane-text' }
+    const text = shape('text', anchor, frame, fitting(name, name.length * 7.4, side - 20))
     shape('title', {}, text, name)
   })
   shape('rect', { x: 0, y: 0, width, height: AXIS, class: 'axis-back' }, frame)
@@ -153,8 +153,8 @@ function drawTimes(
     shape('text', { x: tick.x, y: 19, 'text-anchor': 'middle', class: 'axis-text' }, frame, tick.text)
   }
   if (!isTold) return
-  const place = isOnLeft ? { x: end - 6, 'text-anchor': 'end' } : { x: end, 'text-anchor': 'start' }
-  shape('text', { ...place, y: 19, class: 'end-text' }, frame, NO_FURTHER)
+  const anchor = isOnLeft ? { x: end - 6, 'text-anchor': 'end' } : { x: end, 'text-anchor': 'start' }
+  shape('text', { ...anchor, y: 19, class: 'end-text' }, frame, NO_FURTHER)
 }
 
 function noteText({ bars, cuts }: View, { inside, merged }: Shown, hiddenPoints: number): string {

@@ -82,8 +82,8 @@ export class Driver implements ClientOutbox {
 
   write(command: WriteCommand, timeoutMs = 10_000): number {
     const key = 'key' in command ? command.key : asKey('k')
-    const place = { type: 'slot', slot: slotOf(key) } as const
-    return this.#submit((id) => ({ type: 'write', id, place, command, timeoutMs, bytes: 10 }))
+    const destination = { type: 'slot', slot: slotOf(key) } as const
+    return this.#submit((id) => ({ type: 'write', id, destination, command, timeoutMs, bytes: 10 }))
   }
 
   put(key = 'k', timeoutMs = 10_000): number {
@@ -99,11 +99,11 @@ export class Driver implements ClientOutbox {
   ): number {
     const { policy = 'spread', consistency = { type: 'strong' }, timeoutMs = 10_000, key = 'k' } = options
     const command: ReadCommand = { type: 'get', keys: [asKey(key)] }
-    const place = { type: 'slot', slot: slotOf(asKey(key)) } as const
+    const destination = { type: 'slot', slot: slotOf(asKey(key)) } as const
     return this.#submit((id) => ({
       type: 'read',
       id,
-      place,
+      destination,
       command,
       consistency,
       policy,

@@ -145,7 +145,7 @@ describe('moves of slots', () => {
 
   test('a chain that is added later begins without slots', () => {
     const view = viewOf([chain(C0, [[0, 16383]])], { orders: [] })
-    const { proposals } = plan(view, newPlannerState({ settleMs: 0, quietMs: 0 }))
+    const { proposals } = plan(view, newPlannerState({ gatherMs: 0, quietMs: 0 }))
     expect(proposals.map(({ chain: id, config }) => [id, config.slots])).toEqual([[C1, []]])
   })
 

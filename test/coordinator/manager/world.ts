@@ -252,7 +252,7 @@ export class World {
 
   #newManager(): Manager {
     return {
-      state: newPlannerState({ settleMs: 2_000 }),
+      state: newPlannerState({ gatherMs: 2_000 }),
       electedAtMs: this.nowMs,
       stage: 0,
       proposals: [],

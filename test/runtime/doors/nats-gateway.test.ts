@@ -21,7 +21,7 @@ beforeAll(async () => {
   await cluster.listen('n1', (events) => network.open('n1', events))
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
   client = await connectOver(options, (events) => network.open('client-1', events))
-  const log = {
+  const logger = {
     info: (_: object, text: string) => said.push(text),
     warn: (_: object, text: string) => said.push(text),
   }
@@ -31,7 +31,7 @@ beforeAll(async () => {
     cluster: 'main',
     version: '1.2.3',
     feed: true,
-    log,
+    logger,
   })
   plain = await connect({ servers: broker.url, reconnectTimeWait: 50 })
 })

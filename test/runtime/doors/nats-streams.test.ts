@@ -47,7 +47,7 @@ async function serve(cluster: string): Promise<Served> {
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
   const client = await connectOver(options, (events) => network.open('client-1', events))
   const said: string[] = []
-  const log = {
+  const logger = {
     info: (_: object, text: string) => said.push(text),
     warn: (facts: object, text: string) => said.push(`${text} ${JSON.stringify(facts)}`),
   }
@@ -57,7 +57,7 @@ async function serve(cluster: string): Promise<Served> {
     cluster,
     version: '1.2.3',
     feed: true,
-    log,
+    logger,
   })
   const one = { client, gateway, said }
   served.push(one)

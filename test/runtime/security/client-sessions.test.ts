@@ -175,9 +175,9 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
 test('the NATS gateway: its sessions are of no use to a user of the native port', async () => {
   const broker = await startNatsServer()
   closing.push(() => broker.dispose())
-  const log = { info: () => {}, warn: () => {} }
+  const logger = { info: () => {}, warn: () => {} }
   const [client, url, version] = [await connected(null), broker.url, '1.2.3']
-  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, log })
+  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, logger })
   const plain = await connectNats({ servers: url })
   closing.push(
     () => gateway.close(),
@@ -195,9 +195,9 @@ test('the NATS gateway: its sessions are of no use to a user of the native port'
 test('a NATS gateway that acts as a user may what that user may', async () => {
   const broker = await startNatsServer()
   closing.push(() => broker.dispose())
-  const log = { info: () => {}, warn: () => {} }
+  const logger = { info: () => {}, warn: () => {} }
   const [client, url, version] = [await connected('ann'), broker.url, '1.2.3']
-  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, log })
+  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, logger })
   const plain = await connectNats({ servers: url })
   closing.push(
     () => gateway.close(),

@@ -10,7 +10,7 @@ const REFUSAL_MS = 50
 let record: ScramRecord
 let looks = 0
 const warnings: unknown[] = []
-const log = {
+const logger = {
   debug: () => {},
   info: () => {},
   warn: (...said: unknown[]) => void warnings.push(said),
@@ -22,7 +22,7 @@ const users = {
     return name === 'ann' ? { ...record, principal: ANN } : null
   },
 }
-const newLogins = () => new Logins({ users, memberPassword: 'derived', log, refusalMs: REFUSAL_MS })
+const newLogins = () => new Logins({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
 const claim = (name: string, password: string, remote = '10.0.0.1') =>
   ({ name, password, remote, door: 'redis' }) as const
 
@@ -97,7 +97,7 @@ describe('logins in plain words', () => {
     const logins = new Logins({
       users: { ...users, isComplete: () => false },
       memberPassword: 'derived',
-      log,
+      logger,
       refusalMs: REFUSAL_MS,
     })
     expect(await logins.check(claim('bob', 'right'))).toBe('busy')
@@ -117,7 +117,7 @@ describe('logins in plain words', () => {
     const logins = new Logins({
       users: { find: () => ({ ...record, principal }) },
       memberPassword: 'derived',
-      log,
+      logger,
       refusalMs: REFUSAL_MS,
     })
     const asked = logins.check(claim('ann', 'right'))

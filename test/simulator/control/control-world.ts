@@ -2,7 +2,7 @@ import { type ChainConfig, configFromJson } from '../../../protocol/chain-config
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import type { MembershipServer } from '../../../runtime/server/membership-ports.ts'
-import type { SimPlace } from '../../../sim/control/session-platform.ts'
+import type { SimSite } from '../../../sim/control/session-platform.ts'
 import { SimManager } from '../../../sim/control/sim-manager.ts'
 import { SimMembership } from '../../../sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
@@ -75,7 +75,7 @@ export interface ManagerProcess {
  */
 export class PretendServer implements MembershipServer {
   readonly process: SimProcess
-  readonly #place: SimPlace
+  readonly #place: SimSite
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
@@ -96,7 +96,7 @@ export class PretendServer implements MembershipServer {
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 
-  constructor(place: SimPlace, coordinators: readonly string[]) {
+  constructor(place: SimSite, coordinators: readonly string[]) {
     const { process } = place
     this.process = process
     this.#place = place

@@ -31,7 +31,7 @@ export interface Dot extends Point {
   readonly between: readonly [left: number, right: number] | null
 }
 
-export interface Place {
+export interface DotLayout {
   /** How many others are hidden behind this one; null: it is hidden itself. */
   readonly behind: number | null
   /** Centre of its label, seen from the dot; null: there is no room for one. */
@@ -47,7 +47,7 @@ export function arrange(
   obstacles: readonly Rect[],
   width: number,
   scale = 1,
-): readonly Place[] {
+): readonly DotLayout[] {
   const reach = REACH * scale
   const leaders = leadersOf(dots)
   const behind = new Map<number, number>()

@@ -5,7 +5,7 @@ import type { Box } from './geometry.ts'
 /** A card of a row that is so narrow leaves some things out. */
 const NARROW = 120
 
-export type Place = Pick<Box, 'x' | 'y' | 'width' | 'height'>
+export type CardBox = Pick<Box, 'x' | 'y' | 'width' | 'height'>
 
 /** The names of the processes that a stop highlights. */
 export const LookContext = createContext<readonly string[]>([])
@@ -15,7 +15,7 @@ interface CardProps {
   /** The name for screen readers, with what else is worth knowing. */
   readonly label: string
   readonly class: string
-  readonly at: Place
+  readonly at: CardBox
   readonly children: ComponentChildren
 }
 

@@ -1,7 +1,7 @@
 import type { ClientView, OperationView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePage } from '../run/page.ts'
-import { Card, type Place } from './card.tsx'
+import { Card, type CardBox } from './card.tsx'
 
 const SHOWN = 3
 const SIGNS: Readonly<Record<OperationView['state'], string>> = {
@@ -33,7 +33,7 @@ interface ClientCardProps {
   readonly selected: boolean
   /** Ids of operations that the judge names, joined. */
   readonly culprits: string
-  readonly at: Place
+  readonly at: CardBox
 }
 
 export const ClientCard = memo(({ client, selected, culprits, at }: ClientCardProps) => {

@@ -1,7 +1,7 @@
 import { useContext } from 'preact/hooks'
 import type { CoordinatorView, RaftView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { Card, type Place } from './card.tsx'
+import { Card, type CardBox } from './card.tsx'
 import { CardPartsContext } from './card-parts.ts'
 import { ProcessNote, shortName } from './node-menu.tsx'
 
@@ -40,7 +40,7 @@ function votes({ role, votes: granted, votedFor }: RaftView): string {
 
 interface CoordinatorCardProps {
   readonly coordinator: CoordinatorView
-  readonly at: Place
+  readonly at: CardBox
 }
 
 export const CoordinatorCard = memo(({ coordinator, at }: CoordinatorCardProps) => {

@@ -3,7 +3,7 @@ import { useMemo } from 'preact/hooks'
 import type { BoardView } from '../../board/view.ts'
 import { useWidth } from '../parts/use-width.ts'
 import { usePage } from '../run/page.ts'
-import type { Place } from './card.tsx'
+import type { CardBox } from './card.tsx'
 import { ClientCard } from './client-card.tsx'
 import { CoordinatorCard } from './coordinator-card.tsx'
 import { areApart, type Layout, layOut, serverOrder, serversOf, type Taller } from './geometry.ts'
@@ -14,7 +14,7 @@ import { typeScale } from './type-scale.ts'
 const USUAL: Taller = () => 0
 /** A server's card of this width has room for the word "epoch". */
 const WIDE = 175
-const NOWHERE: Place = { x: 0, y: 0, width: 0, height: 0 }
+const NOWHERE: CardBox = { x: 0, y: 0, width: 0, height: 0 }
 
 const joined = (all: readonly { readonly name: string }[]): string => all.map(({ name }) => name).join(' ')
 const split = (names: string): readonly string[] => names.split(' ').filter((name) => name !== '')

@@ -19,11 +19,11 @@ export function Inspector(props: {
   const { message, others, at, layout, pinned } = props
   const left = Math.max(4, Math.min(layout.width - WIDTH - 4, at.x - WIDTH / 2))
   const below = at.y < layout.height * 0.55
-  const place = below ? { top: `${at.y + 26}px` } : { bottom: `${layout.height - at.y + 30}px` }
+  const anchor = below ? { top: `${at.y + 26}px` } : { bottom: `${layout.height - at.y + 30}px` }
   return (
     <aside
       class={`inspector ${pinned ? 'pinned' : ''}`}
-      style={{ left: `${left}px`, width: `${WIDTH}px`, ...place }}
+      style={{ left: `${left}px`, width: `${WIDTH}px`, ...anchor }}
       aria-label={`message ${message.id}`}
     >
       <p class="inspector-title">

@@ -1,7 +1,16 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { LinkFaultView, MessageView } from '../../board/view.ts'
 import { usePage, usePainter } from '../run/page.ts'
-import { around, arrange, type Dot, type Place, type Rect, type Side, type Size, wrap } from './arrange.ts'
+import {
+  around,
+  arrange,
+  type Dot,
+  type DotLayout,
+  type Rect,
+  type Side,
+  type Size,
+  wrap,
+} from './arrange.ts'
 import {
   areNeighbours,
   type Curve,
@@ -103,7 +112,12 @@ interface Held {
   said: string
 }
 
-function paint(held: Held | undefined, at: Point, { behind, label }: Place, { brief, scale }: Layout): void {
+function paint(
+  held: Held | undefined,
+  at: Point,
+  { behind, label }: DotLayout,
+  { brief, scale }: Layout,
+): void {
   if (held === undefined) return
   const { group } = held
   group.setAttribute('transform', `translate(${at.x} ${at.y})`)

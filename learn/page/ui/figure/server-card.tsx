@@ -10,7 +10,7 @@ import type {
 import { leaseFraction } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePainter } from '../run/page.ts'
-import { Card, type Place } from './card.tsx'
+import { Card, type CardBox } from './card.tsx'
 import { CardPartsContext } from './card-parts.ts'
 import { ProcessNote } from './node-menu.tsx'
 
@@ -177,7 +177,7 @@ interface ServerCardProps {
   /** The epoch of the committed configuration, to tell who believes in an older one. */
   readonly epoch: number
   readonly isWide: boolean
-  readonly at: Place
+  readonly at: CardBox
 }
 
 export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }: ServerCardProps) => {

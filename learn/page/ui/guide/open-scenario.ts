@@ -1,13 +1,13 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { beside, type Place } from '../../chapters/place.ts'
+import { beside, type GuidePlace } from '../../chapters/place.ts'
 import type { Page } from '../run/page.ts'
 
 export const chapterOf = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
 /** The place of the guide that is shown. Null: the welcome, or a run of the visitor's own. */
-export function placeOf({ state, runner }: Page): Place | null {
+export function placeOf({ state, runner }: Page): GuidePlace | null {
   const chapter = chapterOf(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
   if (chapter === null || slide === undefined) return null
@@ -27,7 +27,10 @@ export function openChapter(page: Page, id: string | null): Promise<void> {
   return page.runner.load({ options: {} })
 }
 
-export async function openPlace(page: Page, { chapter, slide, stop, changes = '' }: Place): Promise<void> {
+export async function openPlace(
+  page: Page,
+  { chapter, slide, stop, changes = '' }: GuidePlace,
+): Promise<void> {
   const { runner, state } = page
   const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
   const recorded = scenario === state.scenario && !runner.loading ? runner.told : null
@@ -43,7 +46,7 @@ export async function openPlace(page: Page, { chapter, slide, stop, changes = ''
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */
-export function slideBeside(page: Page, by: -1 | 1): Place | null {
+export function slideBeside(page: Page, by: -1 | 1): GuidePlace | null {
   const place = placeOf(page)
   return place === null || page.state.embed ? null : beside(place, by)
 }

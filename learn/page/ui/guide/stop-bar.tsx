@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
-import { type Place, type Slide, titleOf } from '../../chapters/place.ts'
+import { type GuidePlace, type Slide, titleOf } from '../../chapters/place.ts'
 import { usePage } from '../run/page.ts'
 import { openPlace, placeOf, slideBeside } from './open-scenario.ts'
 
@@ -22,7 +22,7 @@ const NUMBERED_MAX = 8
 /** A reader who only leafs through the slides causes no recording. */
 const PREPARE_AFTER_MS = 150
 
-const nameOf = ({ chapter, slide }: Place): string =>
+const nameOf = ({ chapter, slide }: GuidePlace): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : titleOf(slide)
 
 /**

@@ -24,10 +24,10 @@ const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
 /** Lines over time. The title tells those who cannot see it the newest numbers. */
 export function Chart({ title, unit, times, lines }: ChartProps) {
-  const place = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | null>(null)
   useEffect(() => {
-    const element = place.current
+    const element = container.current
     if (element === null) return
     const made = new uPlot(optionsOf(element, unit, lines), [[]] as unknown as uPlot.AlignedData, element)
     plot.current = made
@@ -51,7 +51,7 @@ export function Chart({ title, unit, times, lines }: ChartProps) {
         {title} <span class="unit">{unit}</span>
       </h3>
       <div
-        ref={place}
+        ref={container}
         role="img"
         aria-label={`${title}: ${lines.map((line) => newest(line, unit)).join(', ')}`}
       />

@@ -1,10 +1,16 @@
 import { LANES_MAX, LANES_MIN, PROTOCOL_NAMES, SLIDERS } from '../../race/changes.ts'
-import { type Conditions, PLACES, type Place, PROTOCOLS, type ProtocolName } from '../../race/conditions.ts'
+import {
+  type Conditions,
+  PLACES,
+  PROTOCOLS,
+  type ProtocolName,
+  type ReplicaPlace,
+} from '../../race/conditions.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import type { RacePlayer } from './race-player.ts'
 
-const PLACE_TEXTS: Readonly<Record<Place, string>> = {
+const PLACE_TEXTS: Readonly<Record<ReplicaPlace, string>> = {
   first: 'head or leader',
   second: 'second replica',
   last: 'last replica',

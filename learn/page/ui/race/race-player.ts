@@ -1,7 +1,13 @@
 import { stopAt } from '../../board/told-run.ts'
 import type { RaceScenario, RaceStop } from '../../chapters/chapter.ts'
 import { changesOf, withChanges } from '../../race/changes.ts'
-import { type Conditions, LOAD_FROM_MS, lengthMsOf, type Place, RACE_MS } from '../../race/conditions.ts'
+import {
+  type Conditions,
+  LOAD_FROM_MS,
+  lengthMsOf,
+  RACE_MS,
+  type ReplicaPlace,
+} from '../../race/conditions.ts'
 import { Lane } from '../../race/lane.ts'
 import { ownStops } from '../../race/races.ts'
 import type { ShownLane } from '../../race/record.ts'
@@ -134,7 +140,7 @@ export class RacePlayer implements Clock {
   }
 
   /** Crashes a replica at the moment that is shown, and plays on. A race has at most one crash. */
-  crash(place: Place): void {
+  crash(place: ReplicaPlace): void {
     const atMs = Math.min(RACE_MS, Math.round(this.#wantedMs))
     this.change({ crash: { place, atMs } })
     this.goTo(atMs)

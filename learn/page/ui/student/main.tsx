@@ -5,19 +5,19 @@ import type { Grade } from '../../../grade/grade.ts'
 import type { BoardState, ChainState } from '../../../grade/student-board.ts'
 import '../style/base.css'
 import { BackupBoxes } from './backup-boxes.tsx'
+import { LabPlayer } from './lab-player.ts'
 import { ReplicaBox } from './replica-box.tsx'
-import { Session } from './session.ts'
 import './student.css'
 
-const session = new Session(() => render(<StudentPage />, document.getElementById('app') ?? document.body))
+const player = new LabPlayer(() => render(<StudentPage />, document.getElementById('app') ?? document.body))
 
 function StudentPage() {
-  const { grade, state, notice, isLoading } = session
+  const { grade, state, notice, isLoading } = player
   return (
     <div class="student">
       <aside>
         <h1>Your replica</h1>
-        <button type="button" disabled={isLoading} onClick={() => session.load()}>
+        <button type="button" disabled={isLoading} onClick={() => player.load()}>
           {isLoading ? 'Your file is being graded…' : 'Load the file again'}
         </button>
         {grade !== null && <Properties grade={grade} />}
@@ -48,7 +48,7 @@ function Properties({ grade }: { readonly grade: Grade }) {
             </b>
             <span>{text}.</span>
             {steps.length > 0 && (
-              <button type="button" onClick={() => session.open(steps)}>
+              <button type="button" onClick={() => player.open(steps)}>
                 Show the run that fails
               </button>
             )}
@@ -61,26 +61,21 @@ function Properties({ grade }: { readonly grade: Grade }) {
 }
 
 function Run({ state }: { readonly state: BoardState }) {
-  const { at, moves, upcoming, isPlaying } = session
+  const { at, moves, upcoming, isPlaying } = player
   const join = state.possible.find(({ type }) => type === 'join')
   return (
     <>
       <p class="buttons">
-        <button type="button" disabled={at === 0} onClick={() => session.back()}>
+        <button type="button" disabled={at === 0} onClick={() => player.back()}>
           ‹ Back
         </button>
-        <button
-          type="button"
-          class="primary"
-          disabled={upcoming === undefined}
-          onClick={() => session.next()}
-        >
+        <button type="button" class="primary" disabled={upcoming === undefined} onClick={() => player.next()}>
           Next ›
         </button>
         <button
           type="button"
           disabled={upcoming === undefined}
-          onClick={() => (isPlaying ? session.pause() : session.next(true))}
+          onClick={() => (isPlaying ? player.pause() : player.next(true))}
         >
           {isPlaying ? 'Pause' : 'Play'}
         </button>
@@ -88,21 +83,21 @@ function Run({ state }: { readonly state: BoardState }) {
           Step {at} of {moves.length}
         </span>
         {join !== undefined && (
-          <button type="button" onClick={() => session.make(join)}>
+          <button type="button" onClick={() => player.make(join)}>
             Let {join.at} join
           </button>
         )}
-        <button type="button" onClick={() => session.open([])}>
+        <button type="button" onClick={() => player.open([])}>
           Empty run
         </button>
-        <button type="button" onClick={() => session.openRandom()}>
+        <button type="button" onClick={() => player.openRandom()}>
           Random run
         </button>
       </p>
       {'nodes' in state ? (
         <Chain state={state} />
       ) : (
-        <BackupBoxes state={state} make={(move) => session.make(move)} />
+        <BackupBoxes state={state} make={(move) => player.make(move)} />
       )}
       <div role="status">
         {state.violations.length === 0 && (
@@ -131,7 +126,7 @@ function Chain({ state }: { readonly state: ChainState }) {
       </p>
       <div class="replicas">
         {state.nodes.map((node) => (
-          <ReplicaBox key={node.name} node={node} state={state} make={(move) => session.make(move)} />
+          <ReplicaBox key={node.name} node={node} state={state} make={(move) => player.make(move)} />
         ))}
       </div>
       <ul class="chips" aria-label="requests">
@@ -155,7 +150,7 @@ function Steps({ steps }: Pick<BoardState, 'steps'>) {
   const rows = [...steps.entries()].reverse().map(([i, { text, effects, printed }]) => (
     <tr key={i}>
       <td>
-        <button type="button" class="link" aria-label={`go to step ${i}`} onClick={() => session.goTo(i)}>
+        <button type="button" class="link" aria-label={`go to step ${i}`} onClick={() => player.goTo(i)}>
           {i}
         </button>
       </td>
@@ -185,7 +180,7 @@ function Steps({ steps }: Pick<BoardState, 'steps'>) {
 if (matchMedia('(prefers-color-scheme: dark)').matches) document.documentElement.dataset['theme'] = 'dark'
 addEventListener('keydown', ({ key, altKey, metaKey }) => {
   if (altKey || metaKey) return
-  if (key === 'ArrowLeft') session.back()
-  if (key === 'ArrowRight') session.next()
+  if (key === 'ArrowLeft') player.back()
+  if (key === 'ArrowRight') player.next()
 })
-session.load()
+player.load()

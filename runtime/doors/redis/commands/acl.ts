@@ -6,7 +6,7 @@ import { int64 } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import { Args } from '../request-reader.ts'
-import type { Now, Session, SessionCommand } from '../session.ts'
+import type { Now, RedisSession, SessionCommand } from '../session.ts'
 import { CATEGORIES, categoriesOf } from './categories.ts'
 import { container, refusing, type Subcommands, sayNone } from './container.ts'
 
@@ -43,7 +43,7 @@ function lineOf({ name, grants }: Principal): string {
 
 const flagsOf = (name: string): readonly string[] => (name === ANYBODY.name ? ['nopass'] : [])
 
-function userNamed(session: Session, name: string): Principal | null {
+function userNamed(session: RedisSession, name: string): Principal | null {
   return session.door.access.users().find((user) => user.name === name) ?? null
 }
 

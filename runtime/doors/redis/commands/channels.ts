@@ -7,13 +7,19 @@ import { matchesGlob, patternAt } from '../glob.ts'
 import { mayHear, mayPublish } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { DoorServices, Session, SessionCommand } from '../session.ts'
+import type { DoorServices, RedisSession, SessionCommand } from '../session.ts'
 import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
 const SUBSCRIPTIONS_MAX = 10_000
 
-function confirm(session: Session, word: string, name: string | null, kind: Kind, reply: ReplyWriter): void {
+function confirm(
+  session: RedisSession,
+  word: string,
+  name: string | null,
+  kind: Kind,
+  reply: ReplyWriter,
+): void {
   const { channels, patterns, shardChannels } = session.subscriptions
   reply.push(3)
   reply.text(word)
@@ -59,11 +65,11 @@ const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
 const checkShard = (door: DoorServices, channel: string) =>
   door.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
-const mayKnow = ({ principal }: Session, kind: Kind, name: string): boolean =>
+const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean =>
   principal !== null && mayHear(principal, kind, name)
 
 /** Names that have subscribers at this server, if the user may subscribe to them, too. */
-const heardBy = (session: Session, kind: Kind): string[] =>
+const heardBy = (session: RedisSession, kind: Kind): string[] =>
   session.door.channels.names(kind).filter((name) => mayKnow(session, kind, name))
 
 const listed = (kind: Kind): Subcommand => ({

@@ -4,7 +4,7 @@ import { SLOT_COUNT, type SlotRange, slotOf } from '../../../../protocol/slots.t
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Now, Session, SessionCommand } from '../session.ts'
+import type { Answer, Now, RedisSession, SessionCommand } from '../session.ts'
 import type { ClusterNode, Seat } from '../topology.ts'
 import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
 import { linesOf } from './information.ts'
@@ -68,7 +68,7 @@ const shards: Now = (session, _, reply) => {
 
 const rangeText = ([first, last]: SlotRange) => (first === last ? `${first}` : `${first}-${last}`)
 
-function nodeLine({ door: { topology, store }, follows }: Session, node: ClusterNode): string {
+function nodeLine({ door: { topology, store }, follows }: RedisSession, node: ClusterNode): string {
   const { id, address, master, slots } = node
   const isMe = node.server === store.id && node.follows === follows
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
@@ -82,7 +82,7 @@ function nodeLine({ door: { topology, store }, follows }: Session, node: Cluster
   ].join(' ')
 }
 
-function information({ door: { topology } }: Session): string {
+function information({ door: { topology } }: RedisSession): string {
   const { nodes, slotsAssigned, epoch } = topology
   return linesOf({
     cluster_state: slotsAssigned === SLOT_COUNT ? 'ok' : 'fail',
@@ -141,7 +141,7 @@ const CLUSTER: Subcommands = {
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
 }
 
-async function cluster(session: Session, args: Args): Promise<Answer> {
+async function cluster(session: RedisSession, args: Args): Promise<Answer> {
   const wanted = `${args.lower(1)} ${args.count}`
   if (wanted === 'countkeysinslot 3' || wanted === 'getkeysinslot 4') {
     const keys = await keysInSlot(session, args)

@@ -4,7 +4,7 @@ import { matchesGlob } from '../glob.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { DoorServices, Now, Session, SessionCommand } from '../session.ts'
+import type { DoorServices, Now, RedisSession, SessionCommand } from '../session.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
@@ -67,7 +67,7 @@ const list: Now = ({ door }, args, reply) => {
   reply.texts(shown.map(({ name }) => name))
 }
 
-function keysOfCommand({ door }: Session, args: Args) {
+function keysOfCommand({ door }: RedisSession, args: Args) {
   const inner = Args.of(args.texts(2))
   const command = door.commands.get(args.lower(2))
   if (command === undefined) throw new ReplyError('ERR Invalid command specified')

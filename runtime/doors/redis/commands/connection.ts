@@ -7,7 +7,7 @@ import { mayStaySubscribed } from '../permissions.ts'
 import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type Now, type Session, type SessionCommand } from '../session.ts'
+import { type Answer, isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, type Subcommands, sayOk, sayZero } from './container.ts'
 import { scannedRoutes } from './scanning.ts'
@@ -21,7 +21,7 @@ const BUSY =
   'ERR this login was not checked: too many of your address are, or this server does not know its users yet; try again in a second'
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
 
-async function login(session: Session, user: string, password: string): Promise<void> {
+async function login(session: RedisSession, user: string, password: string): Promise<void> {
   const address = session.remote.replace(/:\d+$/, '')
   const result = await session.door.access.login(user, fromUtf8(password), address)
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
@@ -34,7 +34,7 @@ async function login(session: Session, user: string, password: string): Promise<
 /** Passwords are text in UTF-8. An argument has one character for each byte. */
 const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
-async function auth(session: Session, args: Args): Promise<Answer> {
+async function auth(session: RedisSession, args: Args): Promise<Answer> {
   if (args.count > 3) syntaxError()
   if (args.count === 2 && session.door.access.initial !== null) throw new ReplyError(NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
@@ -42,7 +42,7 @@ async function auth(session: Session, args: Args): Promise<Answer> {
   return (reply) => reply.ok()
 }
 
-async function hello(session: Session, args: Args): Promise<Answer> {
+async function hello(session: RedisSession, args: Args): Promise<Answer> {
   let protocol: 2 | 3 = session.protocol
   if (args.count > 1) {
     const wanted = toInt64(args.text(1))
@@ -70,7 +70,7 @@ async function hello(session: Session, args: Args): Promise<Answer> {
   return (reply) => sayHello(session, reply)
 }
 
-function sayHello(session: Session, reply: ReplyWriter): void {
+function sayHello(session: RedisSession, reply: ReplyWriter): void {
   reply.protocol = session.protocol
   reply.fields({
     server: 'redis',
@@ -91,7 +91,7 @@ function clientName(args: Args, index: number): string {
   return name
 }
 
-function describe(session: Session): string {
+function describe(session: RedisSession): string {
   const now = performance.now()
   const { channels, patterns, shardChannels } = session.subscriptions
   const fields: Record<string, string | number> = {
@@ -129,7 +129,7 @@ function describe(session: Session): string {
     .join(' ')
 }
 
-function flagsOf(session: Session): string {
+function flagsOf(session: RedisSession): string {
   const flags = `${session.isSubscribed ? 'P' : ''}${session.multi.isOpen ? 'x' : ''}${session.readOnly ? 'r' : ''}`
   return flags === '' ? 'N' : flags
 }
@@ -144,7 +144,7 @@ const killClients: Now = (session, args, reply) => {
   }
   if (args.count % 2 !== 0) syntaxError()
   let skipMe = true
-  const tests: ((other: Session) => boolean)[] = []
+  const tests: ((other: RedisSession) => boolean)[] = []
   for (let i = 2; i < args.count; i += 2) {
     const [option, value] = [args.upper(i), args.text(i + 1)]
     if (option === 'ID') {
@@ -167,7 +167,7 @@ const killClients: Now = (session, args, reply) => {
 }
 
 /** Closes a connection. If that is the session's own, the client still gets the reply. */
-function closeSession(session: Session, other: Session): void {
+function closeSession(session: RedisSession, other: RedisSession): void {
   if (other === session) other.end()
   else other.kill()
 }

@@ -9,12 +9,12 @@ import { RdbError } from '../rdb/rdb-error.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Session, SessionCommand } from '../session.ts'
+import type { Answer, RedisSession, SessionCommand } from '../session.ts'
 import { byName, refusing, type Subcommands } from './container.ts'
 import { asEval, keysGiven } from './scripts.ts'
 
 /** Runs FUNCTION LOAD [REPLACE] code. */
-async function load({ door }: Session, args: Args): Promise<Answer> {
+async function load({ door }: RedisSession, args: Args): Promise<Answer> {
   const replaces = args.count === 4 && args.upper(2) === 'REPLACE'
   if (args.count > 3 && !replaces) throw new ReplyError(`ERR Unknown option given: ${args.text(2)}`)
   const library = libraryOf(args.text(args.count - 1))
@@ -28,14 +28,14 @@ function add(libraries: Map<string, Library>, library: Library, replaces: boolea
   libraries.set(library.name, library)
 }
 
-async function remove({ door }: Session, args: Args): Promise<Answer> {
+async function remove({ door }: RedisSession, args: Args): Promise<Answer> {
   await door.libraries.change((libraries) => {
     if (!libraries.delete(args.text(2))) throw new ReplyError('ERR Library not found')
   })
   return (reply) => reply.ok()
 }
 
-async function flush({ door }: Session, args: Args): Promise<Answer> {
+async function flush({ door }: RedisSession, args: Args): Promise<Answer> {
   if (args.count > 3 || (args.count === 3 && !/^a?sync$/i.test(args.text(2))))
     throw new ReplyError('ERR FUNCTION FLUSH only supports SYNC|ASYNC option')
   if (knownLibraries().size > 0) await door.libraries.change((libraries) => libraries.clear())
@@ -43,7 +43,7 @@ async function flush({ door }: Session, args: Args): Promise<Answer> {
 }
 
 /** Runs FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]. */
-async function restore({ door }: Session, args: Args): Promise<Answer> {
+async function restore({ door }: RedisSession, args: Args): Promise<Answer> {
   const policy = args.count === 4 ? args.upper(3) : 'APPEND'
   if (args.count > 4 || !/^(FLUSH|APPEND|REPLACE)$/.test(policy))
     throw new ReplyError('ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.')
@@ -128,7 +128,7 @@ const CHANGES = {
 
 const look = byName('function', LOOKS)
 
-async function runFunction(session: Session, args: Args): Promise<Answer> {
+async function runFunction(session: RedisSession, args: Args): Promise<Answer> {
   const name = args.lower(1)
   const change = Object.hasOwn(CHANGES, name) ? CHANGES[name as keyof typeof CHANGES] : null
   if (change === null) return (reply) => session.door.answer(reply, () => look(session, args, reply))

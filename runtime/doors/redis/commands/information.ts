@@ -1,7 +1,7 @@
 /** The text of INFO. */
 import { mayOver } from '../../../../protocol/access.ts'
 import { asKey } from '../../../../protocol/ids.ts'
-import { type DoorServices, isReplica, type Session } from '../session.ts'
+import { type DoorServices, isReplica, type RedisSession } from '../session.ts'
 import { LIMITS, REDIS_VERSION } from '../settings.ts'
 import { databaseSize } from './scanning.ts'
 
@@ -9,7 +9,7 @@ type Fields = Readonly<Record<string, string | number>>
 
 const megabytes = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(2)}M`
 
-function server({ door }: Session): Fields {
+function server({ door }: RedisSession): Fields {
   const uptime = Math.floor(process.uptime())
   return {
     redis_version: REDIS_VERSION,
@@ -29,7 +29,7 @@ function server({ door }: Session): Fields {
   }
 }
 
-function clients({ door }: Session): Fields {
+function clients({ door }: RedisSession): Fields {
   return {
     connected_clients: door.sessionCount,
     cluster_connections: 0,
@@ -64,7 +64,7 @@ const persistence = (): Fields => ({
   aof_last_write_status: 'ok',
 })
 
-function stats({ door }: Session): Fields {
+function stats({ door }: RedisSession): Fields {
   const { statistics } = door
   return {
     total_connections_received: statistics.connectionsReceived,
@@ -98,7 +98,7 @@ export function asReplica({ topology, store }: DoorServices) {
   return { host, port, offset: followed === undefined ? null : store.committed(followed.chain) }
 }
 
-function replication(session: Session): Fields {
+function replication(session: RedisSession): Fields {
   const { door } = session
   const id = door.topology.idOf(door.store.id, session.follows)
   if (!isReplica(session)) {
@@ -128,21 +128,21 @@ function cpu(): Fields {
   return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) }
 }
 
-function errorStats({ door }: Session): Fields {
+function errorStats({ door }: RedisSession): Fields {
   const fields: Record<string, string> = {}
   for (const [code, count] of door.statistics.errorCodes) fields[`errorstat_${code}`] = `count=${count}`
   return fields
 }
 
 /** The number of keys, for users who may read all of them. */
-function keyspace(session: Session): Fields {
+function keyspace(session: RedisSession): Fields {
   const { principal } = session
   if (principal === null || !mayOver(principal, 'read', asKey(''))) return {}
   const keys = databaseSize(session)
   return keys === 0 ? {} : { db0: `keys=${keys},expires=0,avg_ttl=0` }
 }
 
-const SECTIONS: Readonly<Record<string, (session: Session) => Fields>> = {
+const SECTIONS: Readonly<Record<string, (session: RedisSession) => Fields>> = {
   Server: server,
   Clients: clients,
   Memory: memory,
@@ -163,7 +163,7 @@ export const linesOf = (fields: Fields): string =>
     .join('')
 
 /** Writes the wanted sections. No name, `all`, `default` and `everything` mean all sections. */
-export function informationOf(session: Session, wanted: readonly string[]): string {
+export function informationOf(session: RedisSession, wanted: readonly string[]): string {
   const names = wanted.map((name) => name.toLowerCase())
   const all = names.length === 0 || names.some((name) => ['all', 'default', 'everything'].includes(name))
   const shown = Object.entries(SECTIONS).filter(([title]) => all || names.includes(title.toLowerCase()))

@@ -3,14 +3,14 @@ import { rootOf } from '../../../../protocol/collections.ts'
 import type { ReadCommand } from '../../../../protocol/commands.ts'
 import { asKey, type ChainId, type Key } from '../../../../protocol/ids.ts'
 import { slotOf } from '../../../../protocol/slots.ts'
-import { anchorIn, anchorOf, type Cursors, isOfChain, type Place } from '../cursors.ts'
+import { anchorIn, anchorOf, type Cursors, isOfChain, type ScanPlace } from '../cursors.ts'
 import { isOfOthers, OTHERS } from '../databases.ts'
 import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { maySee, readableWithin } from '../permissions.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type Session, type SessionCommand } from '../session.ts'
+import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { Slice } from '../slice.ts'
 import type { Route } from '../topology.ts'
@@ -24,7 +24,7 @@ const NOTHING = new Uint8Array(0)
 const KEYS_BYTES_MAX = LIMITS.outputBytesMax / 2
 
 /** The chains whose keys clients find at this server, in order of their names. */
-export function scannedRoutes(session: Pick<Session, 'door' | 'follows'>): Route[] {
+export function scannedRoutes(session: Pick<RedisSession, 'door' | 'follows'>): Route[] {
   const { routes } = session.door.topology
   const shown = session.door.proxies
     ? routes
@@ -43,7 +43,7 @@ const NO_TYPES: Page['types'] = new Map()
 
 type Scan = Extract<ReadCommand, { type: 'scan' }>
 
-async function anyPage({ door }: Session, chain: ChainId, command: Scan): Promise<Page> {
+async function anyPage({ door }: RedisSession, chain: ChainId, command: Scan): Promise<Page> {
   const page = await door.read(chain, command)
   if (page.type !== 'page') return { keys: [], types: NO_TYPES, more: false }
   const types = new Map<Key, string>()
@@ -55,7 +55,7 @@ async function anyPage({ door }: Session, chain: ChainId, command: Scan): Promis
 }
 
 /** Reads a page of keys and leaves out those of other databases. */
-async function ownPage(session: Session, chain: ChainId, command: Scan): Promise<Page> {
+async function ownPage(session: RedisSession, chain: ChainId, command: Scan): Promise<Page> {
   const page = await anyPage(session, chain, command)
   if (!session.door.proxies || session.area !== '' || !page.keys.some(isOfOthers)) return page
   const keys = page.keys.filter((key) => !isOfOthers(key))
@@ -68,7 +68,7 @@ async function ownPage(session: Session, chain: ChainId, command: Scan): Promise
  * neither cursors nor time tell how many others there are.
  */
 async function pageOf(
-  session: Session,
+  session: RedisSession,
   { chain }: Pick<Route, 'chain'>,
   after: Key | null,
   { prefix, limit }: { prefix: string; limit: number },
@@ -89,7 +89,7 @@ async function pageOf(
 
 /** Reads every key, page by page. */
 async function* everyKey(
-  session: Session,
+  session: RedisSession,
   prefix: string,
   routes: readonly Route[] = scannedRoutes(session),
 ): AsyncGenerator<Key> {
@@ -107,9 +107,9 @@ async function* everyKey(
   }
 }
 
-const nameOf = ({ area }: Session, key: Key): string => key.slice(area.length)
+const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
 
-async function keys(session: Session, args: Args): Promise<Answer> {
+async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
   const slice = new Slice()
   const found: string[] = []
@@ -147,7 +147,11 @@ function scanOptions(args: Args): ScanOptions {
 }
 
 /** Looks for the key that an anchor stands for. @returns the place before it; null if the key was deleted. */
-async function findAnchor(session: Session, start: Place, anchor: number): Promise<Place | null> {
+async function findAnchor(
+  session: RedisSession,
+  start: ScanPlace,
+  anchor: number,
+): Promise<ScanPlace | null> {
   const { chain } = start
   const slice = new Slice()
   let { after } = start
@@ -169,10 +173,10 @@ async function findAnchor(session: Session, start: Place, anchor: number): Promi
  * another server gave the last answer. It then shows keys twice, which SCAN may do, and leaves none out.
  */
 async function placeOf(
-  session: Session,
-  all: readonly Place[],
+  session: RedisSession,
+  all: readonly ScanPlace[],
   { cursor, cursors }: { readonly cursor: string; readonly cursors: Cursors },
-): Promise<Place | null> {
+): Promise<ScanPlace | null> {
   if (cursor === '0' || all.length === 0) return all[0] ?? null
   if (!cursors.isOwn(cursor)) throw new ReplyError('ERR invalid cursor')
   const last = cursors.lastOf(cursor)
@@ -192,14 +196,14 @@ async function placeOf(
   return first
 }
 
-async function scan(session: Session, args: Args): Promise<Answer> {
+async function scan(session: RedisSession, args: Args): Promise<Answer> {
   const { door, principal } = session
   if (principal === null) return sayPage('0', [])
   const cursor = args.text(1)
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')
   const { pattern, count, type } = scanOptions(args)
   const cursors = door.cursorsOf(principal)
-  const starts: Place[] = scannedRoutes(session).map(({ chain }) => ({ chain, after: null }))
+  const starts: ScanPlace[] = scannedRoutes(session).map(({ chain }) => ({ chain, after: null }))
   const place = await placeOf(session, starts, { cursor, cursors })
   if (place === null) return sayPage('0', [])
   const { keys, types, next } = await someKeys(session, place, Math.min(count, PAGE_KEYS))
@@ -219,8 +223,8 @@ async function scan(session: Session, args: Args): Promise<Answer> {
 
 /** Reads some keys, and the one that follows them; null if they are the last of the chain. */
 async function someKeys(
-  session: Session,
-  place: Place,
+  session: RedisSession,
+  place: ScanPlace,
   count: number,
 ): Promise<Omit<Page, 'more'> & { readonly next: Key | null }> {
   const page = await pageOf(session, place, place.after, { prefix: NO_PREFIX, limit: count + 1 })
@@ -242,7 +246,7 @@ const sayPage =
   }
 
 /** Picks a random key among the first ones of a random chain. */
-async function randomKey(session: Session): Promise<Answer> {
+async function randomKey(session: RedisSession): Promise<Answer> {
   const routes = scannedRoutes(session)
   const start = Math.floor(Math.random() * Math.max(1, routes.length))
   for (let i = 0; i < routes.length; i++) {
@@ -257,7 +261,7 @@ async function randomKey(session: Session): Promise<Answer> {
   return (reply) => reply.null()
 }
 
-export function databaseSize(session: Session): number {
+export function databaseSize(session: RedisSession): number {
   let count = 0
   for (const { chain } of scannedRoutes(session)) count += session.door.store.keyCount(chain) ?? 0
   return count
@@ -266,7 +270,7 @@ export function databaseSize(session: Session): number {
 /**
  * Counts the keys of one database. Without other databases, the replicas of this server know their number.
  */
-async function countKeys(session: Session): Promise<Answer> {
+async function countKeys(session: RedisSession): Promise<Answer> {
   const { store } = session.door
   let count = 0
   for (const route of scannedRoutes(session)) {
@@ -285,7 +289,7 @@ async function countKeys(session: Session): Promise<Answer> {
 }
 
 /** Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. */
-async function flush(session: Session, args: Args): Promise<Answer> {
+async function flush(session: RedisSession, args: Args): Promise<Answer> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) syntaxError()
   const { door } = session
   const everywhere = args.lower(0) === 'flushall'
@@ -307,7 +311,7 @@ async function flush(session: Session, args: Args): Promise<Answer> {
 }
 
 /** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
-export async function keysInSlot(session: Session, args: Args): Promise<Key[]> {
+export async function keysInSlot(session: RedisSession, args: Args): Promise<Key[]> {
   const slot = Number(toInt64(args.text(2)) ?? -1n)
   if (slot < 0 || slot > 16_383) throw new ReplyError('ERR Invalid slot')
   const most = args.count > 3 ? Number(toInt64(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY

@@ -4,7 +4,7 @@ import { toFloat } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, type Now, type Session, type SessionCommand } from '../session.ts'
+import { isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
 import { asMaster, asReplica, informationOf } from './information.ts'
@@ -76,7 +76,7 @@ const SLOWLOG: Subcommands = {
 const LONGEST_SLEEP_S = 10
 
 /** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
-async function debug(_: Session, args: Args) {
+async function debug(_: RedisSession, args: Args) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
     const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, toFloat(args.text(2)) || 0))

@@ -4,7 +4,7 @@ import type { TrackingMode } from '../client-state.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import type { Now, Session } from '../session.ts'
+import type { Now, RedisSession } from '../session.ts'
 import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */
@@ -12,7 +12,7 @@ const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
 /** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
-function modeOf(session: Session, args: Args): TrackingMode {
+function modeOf(session: RedisSession, args: Args): TrackingMode {
   let redirect: number | null = null
   const prefixes: string[] = []
   const given = new Set<string>()
@@ -101,10 +101,10 @@ const setCaching: Now = (session, args, reply) => {
 }
 
 /** The connection that is told: -1 without tracking, 0 if it is this one. */
-export const redirectOf = ({ tracking }: Session): number =>
+export const redirectOf = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 
-function flagsOf({ tracking, caching }: Session): string[] {
+function flagsOf({ tracking, caching }: RedisSession): string[] {
   if (tracking === null) return ['off']
   const { broadcast, opt, noLoop } = tracking
   return [

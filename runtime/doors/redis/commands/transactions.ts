@@ -3,7 +3,7 @@ import { ALL_KEYS, keysFrom, type Request } from '../command.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Session, SessionCommand } from '../session.ts'
+import type { Answer, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 
 /** EXEC has to compare all watched keys in one command. */
@@ -12,7 +12,7 @@ const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
 const LOADING_MS_MAX = 1000
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
-async function watch(session: Session, args: Args): Promise<Answer> {
+async function watch(session: RedisSession, args: Args): Promise<Answer> {
   const { multi, door } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
   const keys = keysFrom(args, 1)
@@ -28,7 +28,7 @@ async function watch(session: Session, args: Args): Promise<Answer> {
   return (reply) => reply.ok()
 }
 
-async function exec(session: Session): Promise<Answer> {
+async function exec(session: RedisSession): Promise<Answer> {
   const { multi, door } = session
   if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
   const { calls, isSpoilt } = multi
@@ -56,7 +56,7 @@ async function exec(session: Session): Promise<Answer> {
 }
 
 /** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
-function refuseWhatHasChanged({ principal }: Session, calls: readonly Request[]): void {
+function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly Request[]): void {
   for (const { command, args } of calls) {
     const refusal = principal === null ? null : refusalOf(principal, command, args)
     if (refusal !== null)

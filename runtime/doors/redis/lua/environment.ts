@@ -38,11 +38,11 @@ export class Environment {
   /** Where the error happened that has ended the script, as Redis writes it. */
   #place = ''
 
-  constructor(bounds: Bounds, log: ScriptLogger) {
+  constructor(bounds: Bounds, logger: ScriptLogger) {
     this.lua = new Machine(bounds)
     const { lua } = this
     const { api, main } = lua
-    this.#redis = new RedisLibrary(lua, log)
+    this.#redis = new RedisLibrary(lua, logger)
     this.#replies = new LuaToReply(lua)
     this.#debugAt = api.malloc(DEBUG_BYTES)
     openBase(lua)

@@ -21,7 +21,7 @@ const BYTES_PER_SCRIPT = 1024
 
 interface InterpreterOptions extends Partial<Bounds> {
   /** Receives what scripts write with `redis.log`. Default: nobody does. */
-  readonly log?: ScriptLogger
+  readonly logger?: ScriptLogger
 }
 
 /**
@@ -30,15 +30,15 @@ interface InterpreterOptions extends Partial<Bounds> {
  */
 export class Interpreter {
   readonly #bounds: Bounds
-  readonly #log: ScriptLogger
+  readonly #logger: ScriptLogger
   #environment: Environment | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
   #latest = ''
 
-  constructor({ log = () => {}, ...bounds }: InterpreterOptions = {}) {
-    this.#log = log
+  constructor({ logger = () => {}, ...bounds }: InterpreterOptions = {}) {
+    this.#logger = logger
     this.#bounds = { ...BOUNDS, ...bounds }
   }
 
@@ -79,7 +79,7 @@ export class Interpreter {
 
   /** An exception that passes through Lua leaves it unusable, so the next script gets a new one. */
   #guarded<T>(action: (environment: Environment) => T): T {
-    this.#environment ??= new Environment(this.#bounds, this.#log)
+    this.#environment ??= new Environment(this.#bounds, this.#logger)
     const environment = this.#environment
     environment.lua.restart()
     try {

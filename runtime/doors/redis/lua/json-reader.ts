@@ -174,8 +174,8 @@ export class JsonReader {
   #descend(): void {
     this.#depth++
     if (this.#depth <= this.#depthMax && this.#lua.api.lua_checkstack(this.#thread, 4) !== 0) return
-    const place = `(${this.#depth}) at character ${this.#at}`
-    this.#lua.fail(this.#thread, `Found too many nested data structures ${place}`)
+    const where = `(${this.#depth}) at character ${this.#at}`
+    this.#lua.fail(this.#thread, `Found too many nested data structures ${where}`)
   }
 
   #object(): void {

@@ -42,7 +42,7 @@ export class RedisLibrary {
   /** What `redis.setresp` has chosen. */
   protocol: 2 | 3 = 2
   readonly #lua: Machine
-  readonly #log: ScriptLogger
+  readonly #logger: ScriptLogger
   readonly #args = new Args()
   readonly #replies: ReplyToLua
   #call: CallRedis | null = null
@@ -52,9 +52,9 @@ export class RedisLibrary {
   /** Numbers for a script that has called `math.randomseed`. */
   #seeded: Random | null = null
 
-  constructor(lua: Machine, log: ScriptLogger) {
+  constructor(lua: Machine, logger: ScriptLogger) {
     this.#lua = lua
-    this.#log = log
+    this.#logger = logger
     this.#replies = new ReplyToLua(lua)
   }
 
@@ -198,7 +198,7 @@ export class RedisLibrary {
     for (let i = 2; i <= count; i++) {
       if (api.lua_isstring(thread, i) === 1) words.push(this.#lua.text(thread, i))
     }
-    this.#log(level, words.join(' '))
+    this.#logger(level, words.join(' '))
     return 0
   }
 

@@ -5,14 +5,14 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { electionPortBeside } from '../../coordinator/znodes/ensemble-rows.ts'
 import { hostText } from '../../protocol/address.ts'
-import type { HostFacts, Pairs } from '../doors/zookeeper/server-sight.ts'
+import type { Pairs, ProcessFacts } from '../doors/zookeeper/server-sight.ts'
 import { packageVersion } from '../package-version.ts'
 import { diskSpaceAt } from '../storage/disk-space.ts'
 import { doorLimits } from './door-limits.ts'
 import { type CoordinatorOptions, memberNumberOf, ownMember } from './options.ts'
 
-export function hostFacts(options: CoordinatorOptions, clientPort: () => number): HostFacts {
-  const log = join(options.data.path, 'wal')
+export function processFactsOf(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
+  const walPath = join(options.data.path, 'wal')
   const snapshots = join(options.data.path, 'snapshots')
   return {
     configuration: () => configurationOf(options, clientPort()),
@@ -30,7 +30,7 @@ export function hostFacts(options: CoordinatorOptions, clientPort: () => number)
       ['process.memory', `${megabytes(process.memoryUsage.rss())}MB`],
     ],
     dataBytes: () => bytesIn(snapshots),
-    logBytes: () => bytesIn(log),
+    logBytes: () => bytesIn(walPath),
     fileDescriptors,
   }
 }

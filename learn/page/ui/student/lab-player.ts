@@ -5,7 +5,7 @@ import type { BoardAnswers, BoardState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
 
-export class Session {
+export class LabPlayer {
   grade: Grade | null = null
   state: BoardState | null = null
   /** All moves of the run, including those after the step that is shown. */
