@@ -132,7 +132,7 @@ export const CHAIN_RULES = {
       file: 'chain/link-upstream.ts',
       find: 'if (upstream?.told && upstream.target',
       replace: 'if (upstream?.linked && upstream.target',
-      noticed: { by: 45, within: 200 },
+      noticed: { by: 49, within: 200 },
     },
   },
   'gap-ignored': {
