@@ -17,7 +17,7 @@ import type { Holder, Outbox } from './events.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
-import { ownKeys, versionToRead } from './slot-owner.ts'
+import { type Answerable, ownKeys, versionToRead } from './slot-owner.ts'
 import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
 
 /** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
@@ -38,9 +38,6 @@ export function answerHere(replica: Replica, read: Answerable, out: Outbox, hold
   replica.counters.localReads++
   answerClean(replica, read, out, holder)
 }
-
-/** `isConfirmed`: the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
-type Answerable = Pick<WaitingRead, 'request' | 'command' | 'options'> & { readonly isConfirmed?: boolean }
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   if (!replica.log.hasDirtyKeys) return false
@@ -143,10 +140,13 @@ export function askNext(replica: Replica, out: Outbox): void {
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: Outbox): void {
   if (replica.config === null || !isTail(replica)) return
   recommit(replica, out)
-  const mayAnswer = replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false
-  const commit = mayAnswer ? replica.log.commit.seq : null
+  const commit = isSurelyMember(replica) ? replica.log.commit.seq : null
   out.send(from, { type: 'version-reply', epoch: replica.config.epoch, query, commit })
 }
+
+/** Whether the chain cannot have committed anything without this replica, so that others may rely on it. */
+export const isSurelyMember = (replica: Replica): boolean =>
+  replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false
 
 export function onVersionReply(replica: Replica, query: number, commit: Seq | null, out: Outbox): void {
   const { question } = replica

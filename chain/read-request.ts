@@ -1,16 +1,12 @@
 /** Takes a read in: it is refused, or goes to the strong path (`read-path.ts`) or the weak one. */
 import type { Failure, ReadCommand } from '../protocol/commands.ts'
-import type { Outbox, ReplicaEvent } from './events.ts'
+import type { ClientRead, Outbox } from './events.ts'
 import { answerHere, mayAnswerHere, strongRead } from './read-path.ts'
 import { failure, refuseReadFields } from './refusals.ts'
 import { isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
 import { holdsToken, weakRead } from './weak-reads.ts'
 
-export function onRead(
-  replica: Replica,
-  read: Omit<Extract<ReplicaEvent, { type: 'read' }>, 'type'>,
-  out: Outbox,
-): void {
+export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
   const refusal = refuseRead(replica, read.command)
   if (refusal !== null) return out.reply(read.request, refusal)
   const { request, command, options } = read

@@ -90,15 +90,14 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): 
   return true
 }
 
+/** `isConfirmed`: the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+export type Answerable = ClientRead & { readonly isConfirmed?: boolean }
+
 /**
  * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
  * waits for the next configuration or for an answer of the chain that takes them over.
  */
-export function versionToRead(
-  replica: Replica,
-  read: ClientRead & { readonly isConfirmed?: boolean },
-  out: Outbox,
-): Seq | null {
+export function versionToRead(replica: Replica, read: Answerable, out: Outbox): Seq | null {
   if (refusedAsForeign(replica, read, out)) return null
   if (!touchesGiven(replica, read.command)) return committedVersion(replica)
   const version = versionOfGiven(replica, read.command)

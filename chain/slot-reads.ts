@@ -11,8 +11,8 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ServerId } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
 import { takeConfirmed } from './parked.ts'
-import { answerClean } from './read-path.ts'
-import { leaseLives, type Replica, selfMember } from './state.ts'
+import { answerClean, isSurelyMember } from './read-path.ts'
+import type { Replica } from './state.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
@@ -36,8 +36,7 @@ export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox):
 export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery, out: Outbox): void {
   const { epoch, query } = asked
   const move = replica.config?.moving
-  if (move?.number !== asked.move || move.to !== replica.chain) return
-  if (!replica.serving || !leaseLives(replica) || selfMember(replica)?.leaving !== false) return
+  if (move?.number !== asked.move || move.to !== replica.chain || !isSurelyMember(replica)) return
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 

@@ -32,7 +32,7 @@ export const CHAIN_RULES = {
       file: 'chain/read-path.ts',
       find: 'replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false',
       replace: 'replica.serving && selfMember(replica)?.leaving === false',
-      noticed: { by: 25, within: 30 },
+      noticed: { by: 26, within: 30 },
     },
   },
   'asker-does-not-look-again': {
