@@ -31,7 +31,7 @@ export interface TcpOptions {
   readonly tls?: TlsSource
 }
 
-/** What all links of one node share. */
+/** The options and helpers that all links of one node share. */
 interface Dialler extends TcpOptions {
   /** Whether this node can be dialled, too. */
   readonly listens: boolean

@@ -1,4 +1,4 @@
-/** What Raft promises (Raft §5, Figure 3), for the simulator, the exploration and the random runs. */
+/** Checks Raft's guarantees (Raft §5, Figure 3) for the simulator, the exploration and the random runs. */
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { must } from './violation.ts'
 

@@ -1,5 +1,5 @@
 /**
- * What each page says, by the file that defines the numbers in it. `{NAME}` stands for the value of that
+ * The limits that each page states, by the file that defines them. `{NAME}` stands for the value of that
  * constant, in the unit that follows. When a page states another limit, add a piece of its sentence here.
  */
 export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {

@@ -18,7 +18,7 @@ export const KINDS = ['channels', 'patterns', 'shardChannels'] as const
 /** The kind of a subscription. */
 export type Kind = (typeof KINDS)[number]
 
-/** What a client has chosen, and how to send it a message. Channels and tracking need no more than this. */
+/** Holds a client's settings, and sends it messages. Channels and tracking need no more than this. */
 export abstract class ClientState {
   name = ''
   /** The version of RESP. */

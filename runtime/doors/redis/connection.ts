@@ -30,7 +30,7 @@ import { type FallenBack, type QueueDoor, WriteQueue } from './write-queue.ts'
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
-/** What a connection needs of its door, besides what commands may use. */
+/** The parts of a door that a connection needs, besides those that commands may use. */
 export interface ConnectionDoor extends QueueDoor {
   /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
   readonly reply: ReplyWriter
