@@ -131,6 +131,11 @@ export interface ServerRegistration {
   readonly durability?: Durability
   /** Length of its coordinator session. Absent: an older version has registered. */
   readonly sessionTimeoutMs?: number
+  /**
+   * The setting of the cluster that this session has asked for. Absent: the server does not follow that
+   * setting, because it has its own, or is of an older version.
+   */
+  readonly followedTimeoutMs?: number
   /** Set by a server that is being stopped or emptied by its operator. */
   readonly draining: boolean
   /** Whether its disk has no room for another chain, so that it is no spare. Absent: it has room. */

@@ -116,7 +116,7 @@ export function registrationFromJson(json: string): ServerRegistration | null {
   const data = parse(json)
   if (data === null) return null
   const { server, clusterId, incarnation, host, port, httpPort, zone, dataId } = data
-  const { redisPort, redisReplicaPort, sessionTimeoutMs } = data
+  const { redisPort, redisReplicaPort, sessionTimeoutMs, followedTimeoutMs } = data
   if (typeof server !== 'string' || !isNodeId(server) || !isCount(incarnation)) return null
   // Every reader dials this address: a name or a port that no socket takes must not get that far.
   if (typeof host !== 'string' || host === '' || !isCount(port) || port > 0xffff) return null
@@ -136,6 +136,7 @@ export function registrationFromJson(json: string): ServerRegistration | null {
     ...(isRecord(data['bytes']) && { bytes: countsFromData(data['bytes']) }),
     ...durabilityFromData(data['durability']),
     ...(isCount(sessionTimeoutMs) && { sessionTimeoutMs }),
+    ...(isCount(followedTimeoutMs) && { followedTimeoutMs }),
     draining: data['draining'] === true,
     ...(data['full'] === true && { full: true }),
     ...(data['movesSlots'] === true && { movesSlots: true }),

@@ -15,6 +15,8 @@ export interface ClusterShape {
   readonly durability: Durability
   readonly replication: Replication
   readonly sessionTimeoutMs: number
+  /** Whether data servers follow the session timeout of the cluster. Default: they do not. */
+  readonly followsTimeout?: boolean
   /** A client rests between an answer and its next request: from, to. */
   readonly thinkMs: readonly [number, number]
   /** Share of the clients that have no session: their writes may end with an unknown outcome. */

@@ -64,6 +64,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     shape: {
       ...shape,
       clients: plan.clients,
+      followsTimeout: plan.kinds.includes('session-timeout'),
       znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
     },
     environment: plan.environment,

@@ -347,7 +347,6 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       ...['--id', name, '--data', join(directory, name), '--port', String(port(name))],
       ...['--host', site(name).host],
       ...['--http-port', String(ports.get(name)?.http), '--coordinator', client],
-      ...['--session-timeout', String(sessionTimeoutMs)],
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
       // These servers need no separate port for each other.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),

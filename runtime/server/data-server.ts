@@ -369,12 +369,9 @@ export class DataServer {
     this.#replicas.renewLease(asMillis(untilMs))
   }
 
-  /**
-   * Gives up the lease, because the session is gone or the coordinators may belong to another cluster. Strong
-   * reads then go through the chain, and everything else goes on.
-   */
-  dropLease(): void {
-    this.#replicas.dropLease()
+  /** Gives up the lease. Strong reads go through the chain from now on. */
+  dropLease(how?: 'stays admitted'): void {
+    this.#replicas.dropLease(how)
   }
 
   /** Notes which other cluster the coordinators serve. Null: they serve ours. */

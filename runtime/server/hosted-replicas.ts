@@ -14,6 +14,8 @@ const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 export class HostedReplicas extends Map<ChainId, HostedReplica> {
   readonly #clock: DataServerPorts['clock']
   #lease = asMillis(0)
+  /** Whether this life has had a lease, and its session is not known to be gone. */
+  #isAdmitted = false
   /** The rest of the lease at its last renewal. It is below 0 if the lease had run out. */
   #leaseMarginMs = 0
   #leaseLapses = 0
@@ -62,10 +64,12 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
       if (this.#leaseMarginMs < 0) this.#leaseLapses++
     }
     this.#lease = untilMs
+    this.#isAdmitted = true
     this.stepAll({ type: 'lease', untilMs })
   }
 
-  dropLease(): void {
+  dropLease(how?: 'stays admitted'): void {
+    if (how === undefined) this.#isAdmitted = false
     this.#lease = asMillis(0)
     this.stepAll({ type: 'lease', untilMs: this.#lease })
   }
@@ -73,6 +77,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   loseSession(): void {
     this.#lease = asMillis(0)
     this.#alive = false
+    this.#isAdmitted = false
     this.stepAll({ type: 'session-lost' })
   }
 
@@ -117,7 +122,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
       leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
       leaseMarginMs: Math.round(this.#leaseMarginMs),
       leaseLapses: this.#leaseLapses,
-      admitted: this.#alive && this.#lease > 0,
+      admitted: this.#alive && this.#isAdmitted,
     }
   }
 

@@ -22,8 +22,11 @@ export interface MembershipServer {
   readonly isDelegating?: boolean
   /** Lets the server trust its configurations until this time on its `clock`. */
   renewLease(untilMs: number): void
-  /** Ends the lease. The server keeps its place in the chains, which epochs protect (ARCHITECTURE §6). */
-  dropLease(): void
+  /**
+   * Ends the lease. The server keeps its place in the chains, which epochs protect (ARCHITECTURE §6). It is
+   * no longer ready, unless it stays admitted.
+   */
+  dropLease(how?: 'stays admitted'): void
   /** Tells which other cluster the coordinators serve; null: they serve the server's own. */
   meetCluster(other: string | null): void
   /** Must stop the service before it returns. */
@@ -42,14 +45,14 @@ export interface MembershipOptions {
   /** Keeps the cluster's options. Default: nothing is kept. */
   readonly memory?: Pick<ClusterMemory, 'options' | 'learnOptions'>
   readonly coordinators: readonly string[]
-  /** Null: as the options of the cluster say when a session begins. */
+  /** Null: as the options of the cluster say, also when they change. */
   readonly sessionTimeoutMs: number | null
   /** How late the leader may hear of a touch: the tick of Apache ZooKeeper. Ours hears it at once. */
   readonly touchLagMs: number
   /** It is read at each renewal. */
   readonly registration: Omit<
     ServerRegistration,
-    'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'draining'
+    'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'followedTimeoutMs' | 'draining'
   >
   /** Returns a number greater than every earlier one. It is durable on return. */
   readonly nextIncarnation: () => Incarnation

@@ -3,11 +3,10 @@
  * about configurations and other servers (ARCHITECTURE §4, §5). Nothing on the data path waits for any of it.
  */
 
-import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
+import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
 import {
   chainFromJson,
   chainPath,
@@ -21,31 +20,14 @@ import {
 } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import { Lease } from './lease.ts'
+import { codeOf, isGone, type Life } from './life.ts'
 import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
 import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
 import { Reports } from './reports.ts'
+import { changeSession } from './session-change.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
-
-/** A life begins when a session is proven to reach our own cluster, and ends with that session. */
-interface Life {
-  readonly client: CoordinatorClient
-  readonly incarnation: Incarnation
-  readonly askedMs: number
-  /** Whether the newest known configuration of each chain does without this server. */
-  readonly isOutside: Map<ChainId, boolean>
-  /** Version of `/catenary/cluster` when it was last seen to name our cluster. */
-  clusterVersion: number
-  registered: boolean
-  renewals: Timer | null
-  readonly lease: Lease
-  complained: boolean
-  /** Why the coordinators refused the last write, which was already logged. */
-  refusal: string | null
-  readonly watched: Set<string>
-  readonly reports: Reports
-}
 
 export class Membership {
   readonly #options: MembershipOptions
@@ -73,6 +55,7 @@ export class Membership {
   async #findTree(admit: () => Incarnation): Promise<void> {
     const found = await this.#ownTree.find()
     if (found === null) return
+    this.#options.memory?.learnOptions(found.options)
     const incarnation = admit()
     await this.#delegationsEnd()
     if (this.#closed) return found.client.close()
@@ -87,12 +70,15 @@ export class Membership {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
   }
 
-  #beginLife({ client, openedAtMs, askedMs, clusterVersion }: FoundTree, incarnation: Incarnation): void {
+  /** @param old - the same incarnation on the session that this one replaces. */
+  #beginLife(found: FoundTree, incarnation: Incarnation, old?: Life): Life {
+    const { client, openedAtMs, askedMs, clusterVersion } = found
     const life: Life = {
       client,
       incarnation,
       askedMs,
-      isOutside: new Map(),
+      previous: old?.client ?? null,
+      change: null,
       clusterVersion,
       registered: false,
       renewals: null,
@@ -104,10 +90,12 @@ export class Membership {
         client,
         server: this.#server.id,
         ports: this.#ports,
-        isCurrent: () => this.#isCurrent(life),
+        isCurrent: () => this.#isCurrent(life) && life.previous === null,
         onError: (error) => isGone(error) || this.#onRefused(life, error),
       }),
     }
+    old?.renewals?.cancel()
+    old?.reports.passTo(life.reports)
     this.#life = life
     client.onState((state) => {
       if (this.#life !== life) return
@@ -117,26 +105,38 @@ export class Membership {
     })
     if (client.state === 'connected') this.#onConnected(life)
     if (client.state === 'expired') this.#onExpired(life, 'the session expired')
+    return life
   }
 
   #onConnected(life: Life): void {
+    if (life.previous !== null) return
     this.#watch(life)
     this.#inBackground(life.registered ? this.#renew(life) : this.#register(life))
     // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
     life.reports.repeatAll()
-    life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () => {
-      if (this.#wantsNewSession(life)) this.#giveUp(life, 'the cluster has another session timeout now')
-      else this.#inBackground(this.#renew(life))
-    })
+    life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () =>
+      this.#inBackground(this.#renew(life)),
+    )
   }
 
-  /**
-   * Whether to take up a changed session timeout. That takes a new session (ARCHITECTURE §5), and so a new
-   * life, which only costs nothing while the server is in no chain. Before there are chains, it waits: a
-   * chain whose first members all end their lives at once would wait for an operator.
-   */
-  #wantsNewSession({ askedMs, isOutside }: Life): boolean {
-    return askedMs !== this.#ownTree.wantedMs && isOutside.size > 0 && [...isOutside.values()].every(Boolean)
+  /** Compares with what was asked for, because the coordinators may grant another timeout. */
+  #followTimeout(life: Life): void {
+    if (!life.registered || life.change !== null || life.askedMs === this.#ownTree.wantedMs) return
+    const change = changeSession(life, {
+      ...{ server: this.#server, ownTree: this.#ownTree, timers: this.#ports.timers },
+      isCurrent: (one) => this.#isCurrent(one),
+      registration: (next) => this.#registration(next),
+      continueOn: (found, old) => this.#beginLife(found, old.incarnation, old),
+      onMoved: (next) => {
+        this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
+        // This write comes first, so that the watches show nothing older than those of the old session did.
+        this.#inBackground(this.#renew(next))
+        this.#onConnected(next)
+      },
+      giveUp: (next, why) => this.#giveUp(next, why),
+      onRefused: (next, error) => this.#onRefused(next, error),
+    })
+    this.#inBackground(change)
   }
 
   /** Ends a life whose session still lives. The lease ends first. */
@@ -164,6 +164,7 @@ export class Membership {
   #onExpired(life: Life, why: string): void {
     this.#server.dropLease()
     this.#endLife(life)
+    if (life.previous !== null) this.#inBackground(life.previous.close())
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(
@@ -200,6 +201,7 @@ export class Membership {
       holds: this.#server.holds,
       ...(this.#server.seen !== undefined && { seen: this.#server.seen }),
       sessionTimeoutMs: life.client.session.timeoutMs,
+      ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: life.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
       movesSlots: true,
@@ -245,6 +247,7 @@ export class Membership {
   async #makeRoom(life: Life): Promise<void> {
     try {
       const { data, stat } = await life.client.getData(this.#path)
+      if (!this.#isCurrent(life)) return // the name may belong to our next session by now
       const earlier = registrationFromJson(decoder.decode(data))
       if (
         stat.ephemeralOwner === life.client.session.sessionId &&
@@ -272,6 +275,7 @@ export class Membership {
         { type: 'delete', path: this.#path, version: stat.version },
       ])
     } catch (error) {
+      if (!this.#isCurrent(life)) return
       if (codeOf(error) === 'NO_NODE') await this.#forgetLifeWithoutName(life)
       else if (!isGone(error) && codeOf(error) !== 'BAD_VERSION') this.#onRefused(life, error)
     }
@@ -291,10 +295,13 @@ export class Membership {
     if (!life.registered || !this.#isCurrent(life)) return
     const sentAt = this.#server.clock.nowMs()
     try {
-      await life.client.multi([
+      const [, written] = await life.client.multi([
         { type: 'check', path: this.#lifePath(life.incarnation), version: -1 },
         { type: 'setData', path: this.#path, data: this.#registration(life) },
       ])
+      // Coordinators that were restored from an old copy may have given it back to the previous session.
+      if (written && 'stat' in written && written.stat.ephemeralOwner !== life.client.session.sessionId)
+        return
       this.#renewed(life, sentAt)
       life.reports.repeatUnconfirmed()
     } catch (error) {
@@ -307,6 +314,8 @@ export class Membership {
 
   #renewed(life: Life, sentAtMs: number): void {
     if (!this.#isCurrent(life) || this.#server.storageError !== null) return
+    if (life.change === 'without lease') return
+    this.#followTimeout(life)
     const { timeoutMs: grantedMs, lastZxid } = life.client.session
     const untilMs = life.lease.renewed({ sentAtMs, grantedMs, lastZxid })
     if (untilMs !== null) return this.#server.renewLease(untilMs)
@@ -358,17 +367,18 @@ export class Membership {
     life.clusterVersion = znode.stat.version
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
-    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
+    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(life, options)
     if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
     this.#giveUp(life, 'the coordinators no longer serve this cluster')
   }
 
   /** Keeps the options of the cluster, which an operator may have changed. */
-  #learnOptions(options: ClusterOptions): void {
+  #learnOptions(life: Life, options: ClusterOptions): void {
     const { memory } = this.#options
     if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
     try {
       memory?.learnOptions(options)
+      this.#followTimeout(life)
     } catch (error) {
       this.#server.failStorage(error as Error)
     }
@@ -405,9 +415,9 @@ export class Membership {
   }
 
   #watchChain(life: Life, chain: ChainId): void {
-    if (life.isOutside.has(chain)) return
-    life.isOutside.set(chain, false)
     const path = chainPath(chain)
+    if (life.watched.has(path)) return
+    life.watched.add(path)
     life.client.watchData(path, (znode) => {
       if (znode === null || !this.#isCurrent(life)) return
       const json = decoder.decode(znode.data)
@@ -415,8 +425,6 @@ export class Membership {
       if (config === null) return this.#complain(path, 'holds no configuration of that chain')
       if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
         return this.#complain(path, 'holds a configuration of another cluster')
-      const isInside = [...config.members, config.joining].some((one) => one?.server === this.#server.id)
-      life.isOutside.set(chain, !isInside)
       this.#inBackground(
         this.#server
           .learnConfig(config, reasonFromJson(json))
@@ -449,21 +457,11 @@ export class Membership {
     if (life === null) return
     this.#endLife(life)
     await this.#delegationsEnd()
-    await life.client.close()
+    await Promise.all([life.client.close(), life.previous?.close()])
   }
 
   /** Ends the session after the disk has failed, which tells the manager. */
   async abandon(): Promise<void> {
     await this.stop()
   }
-}
-
-const codeOf = (error: unknown): string | null => (error instanceof CoordinatorError ? error.code : null)
-
-/** Whether the connection or the session is gone. The next one repeats the request. */
-const isGone = (error: unknown): boolean => {
-  const code = codeOf(error)
-  return (
-    code === 'CONNECTION_LOSS' || code === 'SESSION_EXPIRED' || code === 'SESSION_MOVED' || code === 'CLOSED'
-  )
 }

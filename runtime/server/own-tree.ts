@@ -5,6 +5,7 @@
  */
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { clusterOptionsFromJson, PATHS } from '../cluster-znodes.ts'
 import type { MembershipOptions } from './membership-ports.ts'
 
@@ -26,15 +27,18 @@ export interface FoundTree {
   readonly askedMs: number
   /** Version of `/catenary/cluster` when this session read it. */
   readonly clusterVersion: number
+  readonly options: ClusterOptions
 }
 
+const optionsOf = ({ data }: Pick<Znode, 'data'>) => clusterOptionsFromJson(new TextDecoder().decode(data))
+
 /** Returns the cluster that `/catenary/cluster` names; null if it names none. */
-export const ownerOf = ({ data }: Pick<Znode, 'data'>): string | null =>
-  clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId ?? null
+export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(znode)?.clusterId ?? null
 
 export class OwnTree {
   readonly #options: MembershipOptions
-  #client: CoordinatorClient | null = null
+  /** Sessions that are being tried. A change of sessions may still look for one when its life has ended. */
+  readonly #clients = new Set<CoordinatorClient>()
   #stopped = false
   #complaint = ''
 
@@ -56,17 +60,17 @@ export class OwnTree {
       const askedMs = this.wantedMs
       // Each try has a session of its own, which begins at another address.
       const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
-      this.#client = client
+      this.#clients.add(client)
       const znode = await this.#readCluster(client)
       if (this.#stopped) return null
-      const owner = znode === null ? null : ownerOf(znode)
-      if (znode !== null && owner === clusterId && this.#isNewest(znode)) {
-        this.#client = null
+      this.#clients.delete(client)
+      const options = znode === null ? null : optionsOf(znode)
+      if (znode !== null && options?.clusterId === clusterId && this.#isNewest(options)) {
         this.#complaint = ''
         server.meetCluster(null)
-        return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version }
+        return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version, options }
       }
-      if (owner !== null && owner !== clusterId) this.#onOtherCluster(owner)
+      if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
       await client.close()
       await this.#pause(Math.min(100 * tries, PAUSE_MS_MAX))
     }
@@ -95,14 +99,9 @@ export class OwnTree {
    * Whether the tree is not an old one. An operator may have recovered the coordinators without some that
    * come back later.
    */
-  #isNewest({ data }: Znode): boolean {
+  #isNewest({ generation = 0 }: ClusterOptions): boolean {
     const { memory, coordinators } = this.#options
-    const options = clusterOptionsFromJson(new TextDecoder().decode(data))
-    const known = memory?.options?.generation ?? 0
-    if (options !== null && (options.generation ?? 0) >= known) {
-      memory?.learnOptions(options)
-      return true
-    }
+    if (generation >= (memory?.options?.generation ?? 0)) return true
     this.#complain(
       `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and throw its data directory away`,
     )
@@ -133,7 +132,6 @@ export class OwnTree {
 
   async stop(): Promise<void> {
     this.#stopped = true
-    await this.#client?.close()
-    this.#client = null
+    await Promise.all([...this.#clients].map((client) => client.close()))
   }
 }

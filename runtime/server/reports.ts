@@ -52,6 +52,11 @@ export class Reports {
     for (const [chain, { newest }] of this.#chains) this.send(chain, newest)
   }
 
+  /** Lets another session of the same incarnation go on with these reports. */
+  passTo(next: Reports): void {
+    for (const [chain, { newest }] of this.#chains) next.send(chain, newest)
+  }
+
   async #writeNewest(chain: ChainId, own: ChainReport): Promise<void> {
     const { server, isCurrent, onError } = this.#options
     own.isWriting = true
@@ -75,17 +80,18 @@ export class Reports {
    * @returns the new version of our znode; null if the caller has to try again.
    */
   async #tryWrite(path: string, json: string, dataVersion: number | null): Promise<number | null> {
-    const { client, ports } = this.#options
+    const { client, ports, isCurrent } = this.#options
     try {
       if (dataVersion !== null) {
         const { ephemeralOwner, version } = await client.setData(path, json, dataVersion)
         return ephemeralOwner === client.session.sessionId ? version : null
       }
       const stat = await client.exists(path)
+      if (!isCurrent()) return null
       if (stat === null) return await client.create(path, json, { ephemeral: true }).then(() => 0)
       if (stat.ephemeralOwner === client.session.sessionId)
         return await this.#tryWrite(path, json, stat.version)
-      await client.delete(path, stat.version) // it was made by an earlier life
+      await client.delete(path, stat.version) // it was made by an earlier session
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
       // The manager creates the parent.

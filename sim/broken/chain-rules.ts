@@ -319,8 +319,8 @@ export const CHAIN_RULES = {
     rule: 'a server takes part only in its own cluster',
     source: {
       file: 'runtime/server/own-tree.ts',
-      find: 'owner === clusterId && this.#isNewest(znode)',
-      replace: 'this.#isNewest(znode)',
+      find: 'options?.clusterId === clusterId && this.#isNewest(options)',
+      replace: 'options !== null && this.#isNewest(options)',
       noticed: { by: 29, within: 60 },
       faults: 'other-coordinators',
     },

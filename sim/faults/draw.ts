@@ -71,11 +71,15 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
  */
 const LOSS_SHARE = 1 / 6
 
-/** Keeps at most one loss of the tree. */
+/**
+ * Keeps at most one loss of the tree. The session timeout stays as it is then, because the simulated operator
+ * does not wait for leases that are longer than the restored tree knows (OPERATIONS, Settings).
+ */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
   const losses = drawn.filter((kind) => LOSSES_OF_THE_TREE.includes(kind))
   const loss = losses.length > 0 && rng.chance(lossShare) ? rng.pick(losses) : null
-  return drawn.filter((kind) => kind === loss || !losses.includes(kind))
+  const barred = loss === null ? losses : [...losses, 'session-timeout']
+  return drawn.filter((kind) => kind === loss || !barred.includes(kind))
 }
 
 /** Mean time between two actions of a kind, in milliseconds: from frequent to rare. */
@@ -106,6 +110,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'slot-moves': [1_000, 12_000],
   'scale-chains': [3_000, 20_000],
   'crash-in-move': [1_500, 10_000],
+  'session-timeout': [1_000, 10_000],
   'client-crash': [4_000, 40_000],
   'client-burst': [3_000, 30_000],
   'client-pause': [500, 10_000],
@@ -314,6 +319,10 @@ const DEEDS: { readonly [K in FaultKind]: (dice: Dice) => Deed } = {
     target: { role: 'mover', part: dice.rng.pick(['manager', 'manager', 'from', 'to'] as const) },
     afterMs: forMs(dice, 1, 200),
     downMs: forMs(dice, 5, 8_000),
+  }),
+  'session-timeout': ({ rng }) => ({
+    type: 'session-timeout',
+    ms: rng.pick([500, 1_000, 2_000, 4_000, 6_000]),
   }),
   'client-crash': (dice) => ({
     type: 'client-crash',

@@ -31,6 +31,7 @@ export const FAULT_KINDS = {
   'slot-moves': 'an operator moves slots between the chains, and changes his mind now and then',
   'scale-chains': 'chains are added and removed, and the slots are shared out among them',
   'crash-in-move': 'while slots move, the manager dies, or the head of one of the two chains',
+  'session-timeout': 'an operator changes the session timeout of the data servers',
   'client-crash': 'a client dies with its requests on the way, and a new one begins',
   'client-burst': 'a client sends many requests at once',
   'client-pause': 'a client stops for 50 ms to 4 s while its clock runs on; only where clients cache reads',

@@ -191,6 +191,8 @@ export class Nemesis {
         return this.#cluster.scaleChains(deed.chains)
       case 'balance':
         return this.#cluster.balance()
+      case 'session-timeout':
+        return this.#cluster.setSessionTimeout(deed.ms)
       case 'override':
         if (!this.#cluster.override(deed.chain)) this.#cluster.note(`override of ${deed.chain} is refused`)
         return

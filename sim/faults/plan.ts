@@ -97,6 +97,7 @@ const deed = variants('type', {
   // The target becomes the head of the chain, if it is a member.
   'move-head': { target, chain: text },
   balance: {},
+  'session-timeout': { ms: positive },
   override: { chain: text },
   'client-crash': { client: count, downMs: amount },
   'client-burst': { client: count, requests: count },

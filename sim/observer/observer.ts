@@ -48,6 +48,7 @@ export class Observer {
       this.replicas.onServerExpired(registration)
     },
     onServerRenewed: (server, sessionTimeoutMs) => this.replicas.onServerRenewed(server, sessionTimeoutMs),
+    onServerMoved: (server) => this.replicas.onServerMoved(server),
   }
 
   /** Called after each event of one process, where it is known which one ran. Other names are ignored. */

@@ -70,6 +70,20 @@ export class ReplicaObserver {
     if (sight !== undefined) this.#renewed.set(server, { atMs: sight.nowMs(), sessionTimeoutMs })
   }
 
+  /** ReadUnderLease: nothing rests on a session when the registration leaves it for another one. */
+  onServerMoved(server: string): void {
+    const sight = this.#sight.servers.find(({ name }) => name === server)
+    for (const { chain, leaseUntil, delegations } of sight?.replicas?.values() ?? [])
+      must(
+        'ReadUnderLease',
+        leaseUntil === 0 && delegations.count === 0,
+        server,
+        () =>
+          `its registration moves to another session, while ${chain} has a lease until ${leaseUntil} ms ` +
+          `and ${delegations.count} delegations`,
+      )
+  }
+
   /**
    * ReadUnderLease: a replica that a configuration drops has stopped answering before, because its lease has
    * run out or because it was asked to leave.

@@ -26,6 +26,8 @@ export interface TreeListener {
   onServerExpired(registration: ServerRegistration): void
   /** A server's registration was written by a session with this timeout. */
   onServerRenewed?(server: string, sessionTimeoutMs: number): void
+  /** A server's registration was deleted and created again in one transaction. */
+  onServerMoved?(server: string): void
 }
 
 /** Kinds of watches that a member of the ensemble distinguishes. */
@@ -95,6 +97,9 @@ export class TreeObserver {
     const { command, result } = this.#machine.apply(entry)
     this.#checkOrder(command, result, who)
     for (const change of result.changes) this.#onChange(change, result.zxid)
+    for (const { type, path } of result.changes)
+      if (type === 'deleted' && path.startsWith(SERVERS) && this.tree.nodes.has(path))
+        this.#listener.onServerMoved?.(path.slice(SERVERS.length))
     if (result.changes.length > 0 || result.closed.length > 0) checkOwners(this.tree, who)
     for (const registration of gone) this.#listener.onServerExpired(registration)
   }

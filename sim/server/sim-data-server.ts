@@ -51,7 +51,8 @@ interface SimDataServerOptions {
   readonly coordinators: readonly string[]
   /** The cluster whose data it holds. Default: `CLUSTER_ID`. */
   readonly clusterId?: string
-  readonly sessionTimeoutMs: number
+  /** Null: as the options of the cluster say. */
+  readonly sessionTimeoutMs: number | null
   /**
    * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
    */

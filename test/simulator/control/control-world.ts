@@ -86,6 +86,7 @@ export class PretendServer implements MembershipServer {
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
   lostSessions = 0
+  isDelegating = false
   sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS
   /** The options of the cluster, as the server remembers them. */
   options: ClusterOptions = CLUSTER
