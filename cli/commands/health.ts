@@ -54,9 +54,9 @@ const serversOrErrors = (args: StatusArguments): Promise<readonly ServerStatus[]
     return serversOf(args).map((server) => ({ server, status: null, error: reason }))
   })
 
-function rowsOf({ coordinators, servers, certificates }: Findings) {
+function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
-    ...{ process: `coordinator ${client}`, state, version, freeMiB, memoryMiB: null },
+    ...{ process: `coordinator ${client}`, state, version, freeMiB, memoryMiB: null, sessionMs: null },
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
   const ofServers = servers.map((asked) => {
@@ -67,17 +67,18 @@ function rowsOf({ coordinators, servers, certificates }: Findings) {
       ...{ process: server, state: lease, version },
       freeMiB: disk ? Math.round(disk.freeBytes / MIB) : null,
       memoryMiB: residentBytes === undefined ? null : Math.round(residentBytes / MIB),
+      sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
       certificateDays: certificates.get(server) ?? null,
     }
   })
   return [...ofCoordinators, ...ofServers]
 }
 
-const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'certificate']
+const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'ms session', 'certificate']
 
 const cellsOf = (findings: Findings) =>
-  rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, certificateDays }) => [
-    ...[process, state, version ?? '', freeMiB ?? '', memoryMiB ?? ''],
+  rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
+    ...[process, state, version ?? '', freeMiB ?? '', memoryMiB ?? '', sessionMs ?? ''],
     certificateDays === null ? '' : `${certificateDays} days`,
   ])
 

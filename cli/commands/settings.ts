@@ -5,6 +5,7 @@ import { command } from '../command.ts'
 import { ensembleOptions, withEnsemble } from '../ensemble.ts'
 import { number } from '../option-kinds.ts'
 import { say, sayJson, table } from '../output.ts'
+import { notYetTimed, timeoutRemarks } from '../session-timeouts.ts'
 import { jsonOption } from '../store.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
@@ -32,12 +33,11 @@ export const settingsCommand = command({
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
-    '$0 settings --session-timeout 5000':
-      'spares follow at once, and members when they are drained or restarted',
+    '$0 settings --session-timeout 5000': 'returns when every server has a session of that length',
   },
   epilogue: [
     'replicas and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
-    'session-timeout: from the next session of each server, unless it was started with --session-timeout. A server begins one as soon as it is in no chain.',
+    'session-timeout: at each server from the moment at which its registration has moved to a new session; this command waits for that. A server that was started with --session-timeout keeps its own.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
@@ -54,8 +54,10 @@ export const settingsCommand = command({
         checkChange(before, change)
         refuseWeaker(before.options, { ...before.options, ...change }, args.yes)
         await changeCluster(client, () => change)
-        if (change.durability !== undefined)
-          await waitFor(client, notYetDurable, 'The servers that run follow by themselves')
+        const late = (tree: ClusterTree) =>
+          (durability === undefined ? null : notYetDurable(tree)) ??
+          (sessionTimeoutMs === undefined ? null : notYetTimed(tree))
+        await waitFor(client, late, 'The servers that run follow by themselves')
       }
       const tree = await readClusterTree(client)
       if (args.json) sayJson(tree.options)
@@ -75,35 +77,24 @@ export function checkChange({ options: now, servers }: ClusterTree, change: Part
     )
 }
 
-/** Servers at which something else applies than the cluster wants. */
-function othersBy(tree: ClusterTree, name: 'durability' | 'sessionTimeoutMs'): string[] {
-  return [...tree.servers.values()].flatMap((server) => {
-    const there = server[name]
-    return there === undefined || there === tree.options[name] ? [] : [`${server.server} has ${there}`]
-  })
-}
-
 /** Says which servers do not follow the durability of the cluster yet; null: all that run do. */
 export function notYetDurable(tree: ClusterTree): string | null {
-  const others = othersBy(tree, 'durability')
+  const others = [...tree.servers.values()].flatMap(({ server, durability }) =>
+    durability === undefined || durability === tree.options.durability ? [] : [`${server} has ${durability}`],
+  )
   return others.length === 0 ? null : `${others.join(', ')}, not ${tree.options.durability} yet`
 }
 
 export function settingsText(tree: ClusterTree): string {
   const { replicationFactor, chainReplicas = {}, autoBalance = false, durability } = tree.options
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
-  const late = othersBy(tree, 'sessionTimeoutMs')
   return table(
     ['setting', 'value', 'remarks'],
     [
       ['replicas', replicationFactor, single.join(', ')],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['durability', durability, notYetDurable(tree) ?? ''],
-      [
-        'session-timeout',
-        `${tree.options.sessionTimeoutMs} ms`,
-        late.length === 0 ? '' : `${late.join(', ')}, until it is drained or restarted`,
-      ],
+      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],
     ],
   )
 }

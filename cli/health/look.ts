@@ -7,6 +7,7 @@ import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { chainsOf, reportOf } from '../cluster-status.ts'
+import { readClusterTree } from '../cluster-tree.ts'
 import { type EnsembleArguments, withEnsemble } from '../ensemble.ts'
 import { clientAddressesOf, readConfig } from '../ensemble-members.ts'
 import { environmentOf, lookAtMembers } from '../look-at-members.ts'
@@ -32,7 +33,9 @@ export async function lookAtAll(
     const days = await certificateDays(door, tls)
     if (days !== null) certificates.set(process, days)
   }
-  return { chains: chainsOf(servers), servers, coordinators, certificates }
+  const hasLeader = coordinators.some(({ serves }) => serves)
+  const tree = hasLeader ? await withEnsemble(args, readClusterTree).catch(() => null) : null
+  return { chains: chainsOf(servers), servers, coordinators, certificates, ...(tree !== null && { tree }) }
 }
 
 /** All members of the ensemble; those that were named, if it does not answer. */

@@ -2,7 +2,9 @@
 
 import type { ServerStatus } from '../../client/index.ts'
 import { alarmsOf, type ChainPicture, notesOf, reportOf } from '../cluster-status.ts'
+import type { ClusterTree } from '../cluster-tree.ts'
 import type { SeenMember } from '../look-at-members.ts'
+import { notYetTimed } from '../session-timeouts.ts'
 
 export interface SeenCoordinator extends SeenMember {
   /** Null: it does not say. */
@@ -17,6 +19,8 @@ export interface Findings {
   readonly coordinators: readonly SeenCoordinator[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
+  /** Settings and registrations. Absent: the coordinators did not show them. */
+  readonly tree?: Pick<ClusterTree, 'options' | 'servers'>
 }
 
 /** A coordinator needs room for its next snapshots. */
@@ -36,6 +40,7 @@ export function problemsOf(findings: Findings): string[] {
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
     ...leaseProblems(findings),
+    ...timeoutProblems(findings),
     ...certificateProblems(findings),
   ]
 }
@@ -107,6 +112,11 @@ function leaseProblems({ servers, coordinators }: Findings): string[] {
       ? [`${asked.server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
       : [],
   )
+}
+
+function timeoutProblems({ tree }: Findings): string[] {
+  const late = tree === undefined ? null : notYetTimed(tree)
+  return late === null ? [] : [`session timeout: ${late}. If this lasts, the server's log tells why`]
 }
 
 const certificateProblems = ({ certificates }: Findings): string[] =>

@@ -9,6 +9,7 @@ import { planText } from '../../cli/commands/rebalance.ts'
 import { outOfShape, withReplicas } from '../../cli/commands/scale.ts'
 import { checkChange, notYetDurable, settingsText } from '../../cli/commands/settings.ts'
 import { ChildrenStory, DataStory } from '../../cli/commands/znode/watch.ts'
+import { notYetTimed, timeoutRemarks } from '../../cli/session-timeouts.ts'
 import { refuseWeaker, whatGetsWeaker } from '../../cli/weaker.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { NO_ORDERS } from '../../coordinator/manager/view.ts'
@@ -235,10 +236,21 @@ describe('settings', () => {
     ]
     const now = tree([member('n1'), member('n2')], servers)
     expect(notYetDurable(now)).toBe('n2 has memory, not sync yet')
-    expect(settingsText(now)).toMatch(
-      /session-timeout .*2000 ms .*n2 has 5000, until it is drained or restarted/,
-    )
+    expect(settingsText(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
     expect(notYetDurable(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
+  })
+
+  test('waits for a session timeout only where a server is still to ask for it', () => {
+    const now = tree(
+      [member('n1')],
+      [
+        { ...registration('n1'), sessionTimeoutMs: 4000, followedTimeoutMs: 2000 },
+        { ...registration('n2'), sessionTimeoutMs: 5000, followedTimeoutMs: 5000 },
+        { ...registration('n3'), sessionTimeoutMs: 6000 },
+      ],
+    )
+    expect(notYetTimed(now)).toBe('n2 has 5000 ms, not 2000 ms yet')
+    expect(timeoutRemarks(now)).toMatch(/yet; n1 was granted 4000 ms; n3 keeps its own 6000 ms$/)
   })
 
   test('the durability stays as it is while a server would not follow', () => {

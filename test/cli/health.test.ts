@@ -3,6 +3,7 @@ import { chainsOf } from '../../cli/cluster-status.ts'
 import { healthText } from '../../cli/commands/health.ts'
 import { type Findings, problemsOf, type SeenCoordinator } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
 const MEMBERS = ['n1', 'n2', 'n3'].map((server) => ({ server, serving: true, leaving: false }))
@@ -44,6 +45,13 @@ test('a healthy cluster has no problems', () => {
 test('a server that was replaced is no problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(problemsOf(seen([...three, replaced]))).toEqual([])
+})
+
+test('the session timeout of each server is shown, and one that lags behind the setting is a problem', () => {
+  const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
+  const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]) } })
+  expect(healthText(findings, [])).toMatch(/n2 .* 128 .* 7000/)
+  expect(problemsOf(findings)).toEqual([expect.stringMatching(/n2 has 7000 ms, not 2000 ms yet/)])
 })
 
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }

@@ -1,0 +1,24 @@
+/** Tells which data servers have the session timeout of the cluster. */
+import type { ClusterTree } from './cluster-tree.ts'
+
+type Tree = Pick<ClusterTree, 'options' | 'servers'>
+
+/** Says which servers are still to follow the setting; null: none is. */
+export function notYetTimed({ options, servers }: Tree): string | null {
+  const wantedMs = options.sessionTimeoutMs
+  const late = [...servers.values()]
+    .filter(({ followedTimeoutMs = wantedMs }) => followedTimeoutMs !== wantedMs)
+    .map(({ server, sessionTimeoutMs }) => `${server} has ${sessionTimeoutMs} ms`)
+  return late.length === 0 ? null : `${late.join(', ')}, not ${wantedMs} ms yet`
+}
+
+/** Names the servers that have another timeout than the setting, and says why. */
+export function timeoutRemarks(tree: Tree): string {
+  const wantedMs = tree.options.sessionTimeoutMs
+  const lasting = [...tree.servers.values()].flatMap(({ server, sessionTimeoutMs, followedTimeoutMs }) => {
+    if (sessionTimeoutMs === undefined || sessionTimeoutMs === wantedMs) return []
+    if (followedTimeoutMs === undefined) return [`${server} keeps its own ${sessionTimeoutMs} ms`]
+    return followedTimeoutMs === wantedMs ? [`${server} was granted ${sessionTimeoutMs} ms`] : []
+  })
+  return [notYetTimed(tree) ?? [], lasting].flat().join('; ')
+}
