@@ -21,6 +21,7 @@ import {
   selfMember,
   sourceOf,
   targetOf,
+  yields,
 } from './state.ts'
 import { isDamaged, unreadText } from './unread.ts'
 import { abandonWrites, onWrite } from './write-path.ts'
@@ -29,20 +30,31 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is no newer than ours
   const wasHead = isHead(replica)
+  const isAhead = replica.isOvertaken || (yields(replica) && replica.log.dirtyCount > 0)
   const before = replica.config
   replica.config = config
   replica.reportState = 'member'
   replica.suspects = null
   if (!isDamaged(replica)) replica.unread = null // other neighbours may bring a readable copy
   const member = selfMember(replica)
+  replica.isOvertaken = isAhead && member !== null && !isHead(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
+  } else if (replica.isOvertaken) {
+    if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
+    // For a member that is leaving, `failed` would also say that its delegations have been returned.
+    if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
   } else if (!member.serving && replica.serving) {
     awaitMark(replica, before, out)
   }
-  if (wasHead && !isHead(replica)) abandonWrites(replica, 'is no longer the head', out)
+  if (wasHead && !isHead(replica) && replica.serving) {
+    abandonWrites(replica, 'is no longer the head', out)
+    replica.upstreamDurable = replica.log.commit.seq // every member has what has committed
+  }
+  // A replica that becomes the head gives every client session its full time again.
+  if (!wasHead) replica.sessionHeard.clear()
   forgetQuestion(replica)
   replica.slots.question = null
   const early = takeEarly(replica)
@@ -52,6 +64,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   // Before it answers anything, a new tail commits all that the dead one can have committed.
   recommit(replica, out)
   replica.leavingSince = member?.leaving ? (replica.leavingSince ?? replica.nowMs) : null
+  if (yields(replica)) replica.leavingSince = replica.nowMs
   if (member?.leaving) {
     abandonReads(replica, 'is leaving the chain', out)
     recallAll(replica, out)
@@ -103,8 +116,6 @@ function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): v
 function leaveChain(replica: Replica, reason: string, out: Outbox): void {
   replica.serving = false
   replica.upstreamDurable = NO_SEQ
-  // If this replica becomes the head again, every client session gets its full time again.
-  replica.sessionHeard.clear()
   recallAll(replica, out)
   abandonWrites(replica, reason, out)
   abandonReads(replica, reason, out)

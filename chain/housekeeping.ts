@@ -3,14 +3,15 @@ import { asMillis, type SessionId } from '../protocol/ids.ts'
 import { giveUpChanges } from './changes.ts'
 import type { Outbox } from './events.ts'
 import { deadKeys } from './graves.ts'
+import { endsItsWork } from './leaving.ts'
 import { advance, relinkUpstream, requestLink } from './link-upstream.ts'
-import { giveUpParked } from './parked.ts'
+import { giveUpParked, releaseParked } from './parked.ts'
 import { repeatQuestion } from './read-path.ts'
 import { sessionIdleMsOf } from './session-places.ts'
 import { ownKeys } from './slot-owner.ts'
 import { sendSlotsQuery } from './slot-reads.ts'
 import { sweepSlots } from './slot-target.ts'
-import { isHead, type Replica, targetOf } from './state.ts'
+import { isHead, type Replica, targetOf, yields } from './state.ts'
 import { forgetUnread } from './unread.ts'
 import { giveUpBehindReads } from './weak-reads.ts'
 import { appendAtHead, newestOf } from './write-path.ts'
@@ -27,8 +28,9 @@ export function onTick(replica: Replica, out: Outbox): void {
   forgetUnread(replica)
   suspectNeighbours(replica)
   giveUpParked(replica, out)
+  if (yields(replica) && !endsItsWork(replica)) releaseParked(replica, out) // their clients try again here
   sendSlotsQuery(replica, out)
-  sweepSlots(replica, out)
+  if (!endsItsWork(replica)) sweepSlots(replica, out)
   if (isHead(replica) && replica.serving) lapse(replica, out)
 }
 
@@ -49,6 +51,7 @@ export const expiresSoon = (replica: Replica): boolean =>
 
 /** Writes entries for keys and sessions whose time is over. */
 export function lapse(replica: Replica, out: Outbox): void {
+  if (endsItsWork(replica)) return
   expireKeys(replica, out)
   deleteDeadParts(replica, out)
   lapseSessions(replica, out)

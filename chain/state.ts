@@ -280,8 +280,10 @@ export interface Replica {
   lastReport: ReplicaReport | null
   reportState: ReplicaReport['state']
   readonly parked: ParkedRequest[]
-  /** Since when it has been leaving the chain; null: it is not. */
+  /** Since when it has been leaving the chain, or its place as the head; null: it is not. */
   leavingSince: Millis | null
+  /** Whether it became the tail while it had dirty entries. Then it takes no part (see `leaving.ts`). */
+  isOvertaken: boolean
   suspects: ServerId | null
   readonly slots: SlotWork
   /** The newest thing that it could not read, sent by `server` or, if that is null, found in its own log. */
@@ -353,6 +355,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     suspects: null,
     parked: [],
     leavingSince: null,
+    isOvertaken: false,
     slots: {
       heldRequest: null,
       copied: null,
@@ -392,16 +395,19 @@ export const isJoiner = (replica: Replica): boolean =>
 export const isHead = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members[0]?.server === replica.self
 
+/** Whether this replica is a head whose successor may take its place, or has done so unnoticed. */
+export const yields = (replica: Replica): boolean => replica.config?.yielding === true && isHead(replica)
+
 /** Whether this replica is the last member. Once the last member serves, it decides what has committed. */
 export const isTail = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members.at(-1)?.server === replica.self
 
 /**
  * Returns the server that this replica gets its log from: the predecessor, or the tail while it joins. The
- * head has none.
+ * head has none, and neither has an overtaken one, whose log must stay as it is.
  */
 export function sourceOf(replica: Replica): Joiner | null {
-  if (replica.config === null) return null
+  if (replica.config === null || replica.isOvertaken) return null
   if (selfMember(replica) !== null) return predecessorOf(replica.config, replica.self)
   return isJoiner(replica) ? tailOf(replica.config) : null
 }

@@ -10,7 +10,7 @@ import type { DirtyVersion } from './log.ts'
 import { newestPage, versionedOf } from './newest-page.ts'
 import { failReads, strongRead, tooLarge, valuesOf } from './read-path.ts'
 import { refusedForSlots, touchesGiven } from './slot-owner.ts'
-import { isHead, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
+import { isHead, leaseLives, type Replica, selfMember, type WaitingRead, yields } from './state.ts'
 import { committedVersion, lastVersion } from './version-clock.ts'
 
 /**
@@ -20,6 +20,7 @@ import { committedVersion, lastVersion } from './version-clock.ts'
  */
 export function holdsToken(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= committedVersion(replica)) return true
+  if (yields(replica)) return false
   return atLeast <= lastVersion(replica) && leaseLives(replica) && selfMember(replica)?.serving === true
 }
 

@@ -43,10 +43,7 @@ export function onWrite(
   if (refusal !== null) return out.reply(write.request, refusal)
   if (write.identity !== null && answerRetry(replica, write.identity, write, out)) return
   if (refusedForSlots(replica, write, out)) return
-  if (endsItsWork(replica)) {
-    const message = `${replica.self} is leaving ${replica.chain}; ask the next head`
-    return park(replica, write.request, failure('NOT_HEAD', message))
-  }
+  if (endsItsWork(replica)) return holdBack(replica, write.request)
   const seq = asSeq(replica.log.last + 1)
   const ground = new HeadGround(replica, seq, write.identity !== null)
   const outcome = evaluate(command, ground)
@@ -58,6 +55,11 @@ export function onWrite(
   appendAtHead(replica, { origin, writes, sessions }, out)
   addWaiter(replica, seq, { request: write.request, result: outcome.result })
   replica.counters.writes++
+}
+
+function holdBack(replica: Replica, request: RequestId): void {
+  const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
+  park(replica, request, failure('NOT_HEAD', message))
 }
 
 export const openingOf = (owner: string): SessionChange =>
@@ -235,6 +237,7 @@ function addWaiter(replica: Replica, seq: Seq, waiter: Waiter): void {
  * since.
  */
 function answerBehindEntry(replica: Replica, request: RequestId, answer: Failure, out: Outbox): void {
+  if (endsItsWork(replica)) return holdBack(replica, request)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   addWaiter(replica, replica.log.last, { request, result: answer })
 }

@@ -49,6 +49,8 @@ export interface ChainConfig {
   readonly members: readonly Member[]
   readonly joining: Joiner | null
   readonly slots: readonly SlotRange[]
+  /** Set if the head is to end its writes, because the next configuration may make it the tail. */
+  readonly yielding?: true
   /** The move that this chain takes part in. Absent: none. */
   readonly moving?: SlotMove
   /**
@@ -79,6 +81,9 @@ export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
 /** Whether a chain was added and has never had a slot, so that it has acknowledged no write of a key. */
 export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
+
+/** Returns the members after one turn of their chain, in which the head becomes the tail. */
+export const turned = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
 
 /** Returns the member before `server`. The head and strangers have none. */
 export function predecessorOf(config: ChainConfig, server: ServerId): Member | null {
@@ -124,6 +129,7 @@ export function configFromData(data: unknown): ChainConfig | null {
     members: parsedMembers.filter((member) => member !== null),
     joining: parsedJoiner,
     slots,
+    ...(data['yielding'] === true && { yielding: true }),
     ...movesFromData(data),
     ...(isCount(data['givenUpTo']) && { givenUpTo: data['givenUpTo'] }),
     ...(data['removed'] === true && members.length === 0 && slots.length === 0 && { removed: true }),

@@ -140,7 +140,7 @@ export interface ServerRegistration {
   readonly draining: boolean
   /** Whether its disk has no room for another chain, so that it is no spare. Absent: it has room. */
   readonly full?: boolean
-  /** Whether it knows how slots move between chains. Absent: an older version has registered. */
+  /** Whether it knows how slots and heads move. Absent: an older version has registered. */
   readonly movesSlots?: boolean
 }
 
@@ -154,9 +154,10 @@ export interface ReplicaReport {
   readonly epoch: Epoch
   /**
    * synced: the joiner has caught up. serving: it was handed off to. left: it stopped answering reads.
-   * failed: it cannot take part. member: there is nothing to report but `suspects`.
+   * yielded: the head holds new writes back, and all others have committed. failed: it cannot take part.
+   * member: there is nothing to report but `suspects`.
    */
-  readonly state: 'member' | 'synced' | 'serving' | 'left' | 'failed'
+  readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
   /** A neighbour whose link has stalled although both ends live (traps 15, 16); null: none. */
   readonly suspects: ServerId | null
   /**

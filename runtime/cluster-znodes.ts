@@ -208,7 +208,7 @@ function chainReplicasFromData(data: unknown): Pick<ClusterOptions, 'chainReplic
   return wanted.length === 0 ? {} : { chainReplicas: Object.fromEntries(wanted) as Record<ChainId, number> }
 }
 
-const STATES: readonly ReplicaReport['state'][] = ['member', 'synced', 'serving', 'left', 'failed']
+const STATES: readonly ReplicaReport['state'][] = ['member', 'synced', 'serving', 'left', 'yielded', 'failed']
 
 /** `/catenary/chains/<id>/synced/<server>`; null where it is no report. */
 export function reportFromJson(json: string): ReplicaReport | null {

@@ -17,6 +17,7 @@ const options = {
     'chain, move: strong reads that may have to ask the tail; reads that are answered at once are always checked. Default: 1; for a move, 0',
   ),
   joins: numberOr(CHAIN_SCOPE.joins, 'chain: spare servers, which join'),
+  turns: numberOr(0, 'chain: places that the head moves, by order of an operator'),
   lapses: numberOr(0, 'chain: living servers that are cut off from the coordinator'),
   restarts: numberOr(0, 'chain: crashed or cut-off servers that come back'),
   hasty: numberOr(0, 'chain, move: retries of servers that come too early'),
@@ -117,6 +118,7 @@ function chainScope(argv: Arguments) {
   return {
     members,
     joins,
+    turns: wholeWithin(argv.turns, '--turns', 0, members - 1),
     writes: wholeWithin(argv.writes ?? CHAIN_SCOPE.writes, '--writes', 0, 9),
     reads: wholeWithin(argv.reads ?? CHAIN_SCOPE.reads, '--reads', 0, 9),
     crashes: wholeWithin(argv.crashes, '--crashes', 0, 9),

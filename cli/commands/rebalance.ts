@@ -26,7 +26,7 @@ export const rebalanceCommand = command({
     },
     auto: {
       choices: ['on', 'off'] as const,
-      describe: 'Let the manager move members by itself whenever a spare server can join first',
+      describe: 'Let the manager move members and heads by itself',
     },
     wait: flag('Wait until everything is moved'),
     ...ensembleOptions,
@@ -38,11 +38,8 @@ export const rebalanceCommand = command({
     '$0 rebalance --by load': 'counts requests for three seconds, and moves slots away from busy chains',
     '$0 rebalance --auto on': 'members move to new servers by themselves from now on',
   },
-  epilogue: [
-    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves. To move a head, a spare server joins the chain,',
-    'the head leaves and joins again at the tail, and the spare leaves. Without a spare, the chain has one member less for a moment, and --plan says so.',
-    'With --auto on the manager never makes such a move; it does so only for this command.',
-  ].join(' '),
+  epilogue:
+    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile.',
   handler: async (args) => {
     const { by, plan, auto, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {

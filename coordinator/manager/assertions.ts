@@ -1,4 +1,10 @@
-import { type ChainConfig, isUnused, type Member, servingMembers } from '../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  isUnused,
+  type Member,
+  servingMembers,
+  turned,
+} from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { joinRanges, slotsIn } from '../../protocol/slots.ts'
 import { isLive, isStranger, type ManagerView, type Proposal, validReport } from './view.ts'
@@ -68,14 +74,18 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
   invariant('OneOwner', sameMembers, () => `members change with the slots: ${story(proposal)}`)
 }
 
-/** The order never changes, and a dropped member is dead or has stopped answering. */
+/** The order only changes by a turn, and a dropped member is dead or has stopped answering. */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const remaining = before.members.filter((member) => sameLife(after, member) !== null)
   const kept = after.members.filter((member) => sameLife(before, member) !== null)
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
-  invariant('UpdatePropagation', inOrder, () => `members changed places: ${story(proposal)}`)
+  const isTurn =
+    before.yielding === true &&
+    before.members.every((member) => validReport(reports, before, member) !== null) &&
+    JSON.stringify(after.members) === JSON.stringify(turned(before.members))
+  invariant('UpdatePropagation', inOrder || isTurn, () => `members changed places: ${story(proposal)}`)
   for (const member of before.members) {
     if (remaining.includes(member) || !isLive(view, member)) continue
     const said = validReport(reports, before, member)?.state

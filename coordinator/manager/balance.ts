@@ -4,12 +4,13 @@
  * A move is worth its cost only if the members then suit their chain better (`strainOf`). What one chain
  * gains there, the whole cluster gains: the sum over all servers of the squares of their members, bytes,
  * heads and tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never
- * go back while the chains keep their sizes.
+ * go back while the chains keep their sizes. A head may need several turns of its chain. After each one the
+ * best move is chosen anew, and it leads at least as far as the turns that were left.
  */
-import { type ChainConfig, headOf, type Member } from '../../protocol/chain-config.ts'
+import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { chooseStandIn, Load, sparesFor, strainOf } from './placement.ts'
+import { Load, sparesFor, strainOf } from './placement.ts'
 import {
   type ChainView,
   compareKeys,
@@ -20,32 +21,24 @@ import {
   type PlannerState,
 } from './view.ts'
 
-/** One member changes its place. */
-export interface Move {
-  readonly chain: ChainId
-  /** The server that joins the chain before the other one leaves; null: the head leaves, and joins again. */
-  readonly joins: ServerId | null
-  readonly leaves: ServerId
-  /** Set if `joins` only stands in, while members leave and join again until this one is the head. */
-  readonly head?: ServerId
-  readonly reason: string
-}
+/** A server joins a chain before another one leaves it, or a member becomes the head. */
+type Step = { readonly chain: ChainId } & (
+  | { readonly joins: ServerId; readonly leaves: ServerId }
+  | { readonly head: ServerId }
+)
 
-interface Candidate extends Omit<Move, 'reason'> {
-  /** The change of the strain, and then the effort. Less is better. */
-  readonly rank: readonly number[]
-}
+export type Move = Step & { readonly reason: string }
+
+/** `rank` is the change of the strain, and then the effort. Less is better. */
+type Candidate = Step & { readonly rank: readonly number[] }
 
 /** Whether members are to be moved now. */
 export const isBalancing = ({ options, orders }: ManagerView): boolean =>
   options.autoBalance === true || orders.balance
 
 /**
- * Returns the best next move; null if none is worth it.
- *
- * The manager makes one move at a time, and only while all chains are well. By itself it only makes moves
- * in which a server joins before another one leaves. Without a spare server, a head only moves when an
- * operator orders it, because the chain lacks a member for a moment then.
+ * Returns the best next move; null if none is worth it. The manager makes one move at a time, and only while
+ * all chains are well.
  */
 export function nextMove(view: ManagerView, state: PlannerState, load: Load): Move | null {
   let best: Candidate | null = null
@@ -55,10 +48,7 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
     const present = strainOf(view, load, config.chain, serversOf(config))
     const better = (servers: readonly ServerId[]) =>
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
-    const candidates = [
-      ...replacements(view, state, load, config, better),
-      ...turns(view, config, chooseStandIn({ view, state, load, config })?.server ?? null, better),
-    ]
+    const candidates = [...replacements(view, state, load, config, better), ...turns(view, config, better)]
     load.add(config)
     for (const candidate of candidates)
       if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
@@ -96,29 +86,22 @@ function replacements(
   return candidates
 }
 
-/** Members that must serve for a head to leave without a stand-in: while it is away, one of them may die. */
-const TURNING_MIN = 3
-
-/**
- * The head leaves and joins again at the tail, perhaps several in turn, until the right member is the head.
- */
-function turns(
-  view: ManagerView,
-  config: ChainConfig,
-  standIn: ServerId | null,
-  better: Better,
-): Candidate[] {
+/** The chain turns, perhaps several times, until the right member is the head. */
+function turns(view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
+  if (whyHeadStays(view, config) !== null) return []
   const servers = serversOf(config)
-  const leaves = headOf(config)?.server
-  const mayTurn = standIn !== null || (view.orders.balance && servers.length >= TURNING_MIN)
-  if (leaves === undefined || !mayTurn) return []
-  return servers.slice(1).flatMap((head, i) => {
-    const steps = i + 1
+  return servers.flatMap((head, steps) => {
     const gain = better([...servers.slice(steps), ...servers.slice(0, steps)])
-    if ((gain.find((change) => change !== 0) ?? 0) >= 0) return []
-    const move = { chain: config.chain, joins: standIn, leaves, rank: [...gain, steps] }
-    return [standIn === null ? move : { ...move, head }]
+    const isBetter = (gain.find((change) => change !== 0) ?? 0) < 0
+    return isBetter ? [{ chain: config.chain, head, rank: [...gain, steps] }] : []
   })
+}
+
+/** Says why a chain cannot turn; null: it can. */
+export function whyHeadStays({ servers }: ManagerView, { chain, members }: ChainConfig): string | null {
+  const old = members.find(({ server }) => servers.has(server) && !servers.get(server)?.movesSlots)
+  if (old === undefined) return null
+  return `the head of ${chain} cannot move while ${old.server} runs a version that does not know how`
 }
 
 const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ server }) => server)
@@ -133,20 +116,17 @@ const GAINS = [
 ]
 
 function describeMove({ rank, ...move }: Candidate): Move {
-  const { chain, joins, leaves, head } = move
   const why = GAINS[rank.findIndex((change) => change < 0)]
   const what =
-    joins === null
-      ? `${leaves} leaves ${chain} and joins again at its tail; no server is spare, so one member less serves meanwhile`
-      : head === undefined
-        ? `${joins} joins ${chain}, and ${leaves} leaves it`
-        : `${head} becomes the head of ${chain}, while ${joins} stands in for those that leave and join again`
+    'head' in move
+      ? `${move.head} becomes the head of ${move.chain}`
+      : `${move.joins} joins ${move.chain}, and ${move.leaves} leaves it`
   return { ...move, reason: `${what}: ${why}` }
 }
 
 /** Whether nothing is under way in a chain, not even a move of slots, so that a member may be moved. */
 export function isSteady(view: ManagerView, { config }: ChainView): boolean {
-  if (config === null || config.joining !== null || config.moving !== undefined) return false
+  if (config === null || config.joining !== null || config.moving || config.yielding) return false
   if (config.members.length > membersWanted(view.options, config.chain)) return false
   return config.members.every(
     (member) => member.serving && !member.leaving && isLive(view, member) && !isDraining(view, member.server),
@@ -167,14 +147,12 @@ export function allMoves(view: ManagerView): Move[] {
   }
 }
 
-function afterMove(config: ChainConfig, { joins, leaves, head }: Move): ChainConfig {
+function afterMove(config: ChainConfig, move: Move): ChainConfig {
   const { members } = config
-  const steps = members.findIndex(({ server }) => server === head)
-  if (steps > 0) return { ...config, members: [...members.slice(steps), ...members.slice(0, steps)] }
-  const others = members.filter(({ server }) => server !== leaves)
-  const last: Member = {
-    ...{ server: joins ?? leaves, incarnation: asIncarnation(0) },
-    ...{ serving: true, leaving: false },
+  if ('head' in move) {
+    const steps = members.findIndex(({ server }) => server === move.head)
+    return { ...config, members: [...members.slice(steps), ...members.slice(0, steps)] }
   }
-  return { ...config, members: [...others, last] }
+  const last: Member = { server: move.joins, incarnation: asIncarnation(0), serving: true, leaving: false }
+  return { ...config, members: [...members.filter(({ server }) => server !== move.leaves), last] }
 }

@@ -52,6 +52,11 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
+/** Asks a member to leave that may come back at once. */
+export function release(chain: ChainCase, member: Member, why: string): Change {
+  chain.state.releases.set(chain.config.chain, member.server)
+  return leave(chain, member, why)
+}
 export const join = ({ server, incarnation }: Joiner, reason: string): Change => ({
   step: 'join',
   joining: { server, incarnation },

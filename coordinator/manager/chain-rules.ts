@@ -6,6 +6,7 @@ import {
   join,
   leave,
   othersServing,
+  release,
   searchOf,
   someoneLeaves,
   stateOf,
@@ -177,12 +178,13 @@ function tendJoiner(chain: ChainCase): Change | null {
 
 /**
  * Demotes a member that says itself that it has failed. No suspicion is needed, but the last one that serves
- * is kept all the same.
+ * is kept all the same. It may join again at once, because an overtaken head has no other fault.
  */
 function demoteFailed(chain: ChainCase): Change | null {
   const failed = chain.liveServing.find((member) => !member.leaving && stateOf(chain, member) === 'failed')
   if (!failed || someoneLeaves(chain)) return null
-  if (othersServing(chain, failed).length > 0) return leave(chain, failed, 'reports that it cannot take part')
+  if (othersServing(chain, failed).length > 0)
+    return release(chain, failed, 'reports that it cannot take part')
   chain.wait(
     `${failed.server} reports that it cannot take part, but nobody else serves ${chain.config.chain}`,
   )

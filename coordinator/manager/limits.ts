@@ -20,6 +20,8 @@ export interface PlannerLimits {
   readonly rejoinBackoffMs: number
   /** A server that was demoted from a chain does not rejoin it before this has passed. */
   readonly demotedBackoffMs: number
+  /** A head that has not yielded in this time is asked anew. Each time, writes wait for up to a second. */
+  readonly yieldMs: number
   /** At most this many chains fill one server at a time: a restart must not become a repair storm. */
   readonly joinsPerServerMax: number
   /**
@@ -37,6 +39,7 @@ export const PLANNER_LIMITS: PlannerLimits = {
   demotionEveryMs: 30_000,
   rejoinBackoffMs: 5_000,
   demotedBackoffMs: 60_000,
+  yieldMs: 5_000,
   joinsPerServerMax: 8,
   lingerMs: 10_000,
 }

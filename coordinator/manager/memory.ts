@@ -1,6 +1,5 @@
-import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asMillis, type ServerId } from '../../protocol/ids.ts'
-import { isBalancing } from './balance.ts'
 import {
   type ChainView,
   compareKeys,
@@ -21,7 +20,7 @@ export function observe(view: ManagerView, state: PlannerState): void {
     if (!chainView.config) continue
     observeMissing(view, state, chainView.config)
     observeFailures(view, state, chainView.config, chainView)
-    observeTurn(view, state, chainView.config)
+    observeYielding(view, state, chainView.config)
     for (const key of suspicionKeys(view, chainView.config, chainView)) live.add(key)
   }
   for (const key of live) if (!state.suspicions.has(key)) state.suspicions.set(key, view.nowMs)
@@ -34,14 +33,9 @@ function observeMissing(view: ManagerView, { missingSinceMs }: PlannerState, con
   else if (!missingSinceMs.has(config.chain)) missingSinceMs.set(config.chain, view.nowMs)
 }
 
-/** A turn ends when its stand-in or its new head leaves, or when it is no longer wanted. */
-function observeTurn(view: ManagerView, { turns }: PlannerState, config: ChainConfig): void {
-  const turn = turns.get(config.chain)
-  if (turn === undefined) return
-  const stays = (server: ServerId) => memberOf(config, server)?.leaving === false
-  const hasStandIn = config.joining?.server === turn.standIn || stays(turn.standIn)
-  const isWanted = isBalancing(view) || view.orders.heads.get(config.chain) === turn.head
-  if (!hasStandIn || !stays(turn.head) || !isWanted) turns.delete(config.chain)
+function observeYielding(view: ManagerView, { yieldingSinceMs }: PlannerState, config: ChainConfig): void {
+  if (!config.yielding) yieldingSinceMs.delete(config.chain)
+  else if (!yieldingSinceMs.has(config.chain)) yieldingSinceMs.set(config.chain, view.nowMs)
 }
 
 function observeFailures(

@@ -268,9 +268,3 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const roomy = sparesFor(search).filter(({ server }) => load.joins(server) < state.limits.joinsPerServerMax)
   return roomy.sort((a, b) => compareKeys(rank(a), rank(b)))[0] ?? null
 }
-
-/**
- * The spare that serves a chain while its head leaves and joins again. The zone of the head counts as unused.
- */
-export const chooseStandIn = (search: Omit<SpareSearch, 'staying'>): ServerRegistration | null =>
-  chooseSpare({ ...search, staying: search.config.members.slice(1) })

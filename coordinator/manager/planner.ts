@@ -94,17 +94,11 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
   draft.isBalanced = move === null && view.orders.balance
   if (move === null) return
   const { config, dataVersion } = view.chains.get(move.chain) ?? {}
-  const joiner = move.joins === null ? null : view.servers.get(move.joins)
-  if (!config || dataVersion === undefined || joiner === undefined) return
-  const { head, reason } = move
-  if (joiner !== null) {
-    if (head !== undefined) state.turns.set(move.chain, { head, standIn: joiner.server })
-    propose(view, draft, { config, dataVersion }, join(joiner, reason))
-    return
-  }
-  state.releases.set(move.chain, move.leaves)
-  const members = config.members.map((member) => ({ ...member, leaving: member.server === move.leaves }))
-  propose(view, draft, { config, dataVersion }, { step: 'leave', members, reason })
+  if (!config || dataVersion === undefined) return
+  const { reason } = move
+  if ('head' in move) return propose(view, draft, { config, dataVersion }, { step: 'yield', reason })
+  const joiner = view.servers.get(move.joins)
+  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, join(joiner, reason))
 }
 
 /** A change of members goes first, because it writes the same configuration. */
@@ -115,6 +109,7 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
+  if (proposal.config.yielding || proposal.pair?.config.yielding) return // the turn ends first
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
 }
@@ -277,8 +272,9 @@ function propose(
   draft.proposals.push(proposal)
 }
 
-const applied = (config: ChainConfig, change: Change): ChainConfig => ({
+const applied = ({ yielding: _, ...config }: ChainConfig, change: Change): ChainConfig => ({
   ...config,
+  ...(change.step === 'yield' && { yielding: true }),
   epoch: asEpoch(config.epoch + 1),
   members: change.members ?? config.members,
   joining: change.joining === undefined ? config.joining : change.joining,

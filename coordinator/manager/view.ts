@@ -87,6 +87,8 @@ export type ProposalStep =
   | 'drop-left'
   | 'leave'
   | 'stay'
+  | 'yield'
+  | 'turn'
   | 'return'
   | 'reset'
   | 'begin-move'
@@ -142,18 +144,6 @@ interface Backoff {
   readonly whileAloneMs: Millis
 }
 
-/**
- * The head of a chain is being moved while a spare server stands in. A manager that forgets this sees a
- * joiner or a member too many, and lets the one go that is least needed.
- */
-export interface Turn {
-  /** The member that is to become the head. */
-  readonly head: ServerId
-  readonly standIn: ServerId
-  /** The member that was last asked to leave, and is to join again. */
-  away?: ServerId
-}
-
 /** The memory of one manager between rounds. Losing it is harmless: suspicions and backoffs start again. */
 export interface PlannerState {
   readonly limits: PlannerLimits
@@ -174,7 +164,8 @@ export interface PlannerState {
   readonly demotions: Map<ChainId, number>
   /** The member that each chain was asked to do without, although nothing is wrong with it. */
   readonly releases: Map<ChainId, ServerId>
-  readonly turns: Map<ChainId, Turn>
+  /** Since when each chain has had a head that is to yield. */
+  readonly yieldingSinceMs: Map<ChainId, number>
 }
 
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
@@ -186,7 +177,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   backoffs: new Map(),
   demotions: new Map(),
   releases: new Map(),
-  turns: new Map(),
+  yieldingSinceMs: new Map(),
 })
 
 export const isDraining = (view: ManagerView, server: ServerId) =>

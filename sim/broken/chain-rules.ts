@@ -203,14 +203,23 @@ export const CHAIN_RULES = {
       noticed: { by: 2, within: 40 },
     },
   },
-  'heads-change-places': {
-    rule: 'a member becomes the head when those before it have left, never by changing places with them',
+  'overtaken-head-serves': {
+    rule: 'a head that becomes the tail while it has dirty entries takes no part',
+    source: {
+      file: 'chain/configuration.ts',
+      find: '(yields(replica) && replica.log.dirtyCount > 0)',
+      replace: 'false',
+      noticed: { by: 16, within: 100 },
+      faults: 'reshape',
+    },
+  },
+  'turn-without-yielding': {
+    rule: 'a chain only turns after an epoch in which its head has yielded',
     source: {
       file: 'coordinator/manager/shape-rules.ts',
-      find: '  return release(chain, head, `makes room',
-      replace:
-        "  return { step: 'leave', members: [...chain.config.members.slice(1), head], reason: '' }\n  return release(chain, head, `makes room",
-      noticed: { by: 10, within: 40 },
+      find: "return { step: 'yield', reason",
+      replace: "return { step: 'turn', members: turned(config.members), reason",
+      noticed: { by: 3, within: 40 },
       faults: 'reshape',
     },
   },

@@ -349,7 +349,10 @@ function moveHead({ rng, chains, servers }: Dice): Deed {
   const target: Target = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
     : { role: 'process', name: rng.pick(servers) }
-  return { type: 'move-head', target, chain }
+  // A head holds writes back for a second. If it is cut off for longer, it may be overtaken.
+  const cut = rng.chance(0.4) && { cutMs: 1_200 + rng.below(800) }
+  const crash = rng.chance(0.2) && { crashes: { role: rng.pick(['head', 'middle', 'tail'] as const), chain } }
+  return { type: 'move-head', target, chain, ...cut, ...crash }
 }
 
 /** The tail matters most, because all others ask it. */

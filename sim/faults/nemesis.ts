@@ -140,7 +140,7 @@ export class Nemesis {
   }
 
   #whenAsked(deed: Deed, asker: Target, leftMs: number): void {
-    const everyMs = asker.role === 'asker' ? ASKER_MS : AMBUSH_MS
+    const everyMs = asker.role === 'mover' ? AMBUSH_MS : ASKER_MS
     if (this.#who(asker) !== null) this.#act(deed)
     else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(deed, asker, leftMs - everyMs))
   }
@@ -257,8 +257,14 @@ export class Nemesis {
         return process.setClockRate(deed.rate)
       case 'wall-jump':
         return process.skewWallClock(deed.ms)
-      case 'move-head':
-        return this.#cluster.moveHead(deed.chain, name)
+      case 'move-head': {
+        const { chain, cutMs: forMs, crashes } = deed
+        const target = { role: 'yielder', chain } as const
+        const atTurn = (then: Deed) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
+        if (forMs) atTurn({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
+        if (crashes) atTurn({ type: 'crash', targets: [crashes], downMs: [500] })
+        return this.#cluster.moveHead(chain, name)
+      }
       case 'drain':
         if (!this.#isServer(name)) return
         this.#cluster.drain(name)

@@ -12,6 +12,7 @@ import {
   number,
   object,
   oneOf,
+  optional,
   positive,
   range,
   recordOf,
@@ -30,6 +31,8 @@ const target = variants('role', {
   // A replica of this chain that waits for an answer about the newest committed version. Where none waits,
   // the fault strikes nobody.
   asker: { chain: text },
+  // The head of this chain that has yielded, and has not heard yet that the chain has turned.
+  yielder: { chain: text },
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
   ...{ leader: {}, follower: {}, manager: {} },
   // While slots move: the manager, or the head of the chain that gives or gets them.
@@ -94,8 +97,9 @@ const deed = variants('type', {
   'scale-chains': { chains: positive },
   // The target crashes as soon as there is one, and a moment more has passed.
   ambush: { target, afterMs: amount, downMs: amount },
-  // The target becomes the head of the chain, if it is a member.
-  'move-head': { target, chain: text },
+  // The target becomes the head of the chain, if it is a member. At the moment of the turn, the old head may
+  // be cut off from all but clients, and a process may crash.
+  'move-head': { target, chain: text, cutMs: optional(amount), crashes: optional(target) },
   balance: {},
   'session-timeout': { ms: positive },
   override: { chain: text },

@@ -1,3 +1,4 @@
+import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { type FaultTarget, presentChain } from '../cluster-faults.ts'
@@ -20,7 +21,10 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
-      return askerOf(cluster.sight, target.chain)
+      return replicaThat(cluster.sight, target.chain, ({ question }) => question?.kind === 'version')
+    case 'yielder':
+      if (cluster.config(target.chain)?.yielding) return null
+      return replicaThat(cluster.sight, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
       const config = cluster.config(presentChain(cluster, target.chain))
       return config === null ? null : placeIn(config, target.role)
@@ -43,10 +47,13 @@ export function leaderOf({ coordinators }: ClusterSight): string | null {
   return best?.name ?? null
 }
 
-function askerOf({ servers }: ClusterSight, chain: string): string | null {
+function replicaThat(
+  { servers }: ClusterSight,
+  chain: string,
+  fits: (replica: Replica) => boolean,
+): string | null {
   for (const { name, replicas } of servers)
-    for (const replica of replicas?.values() ?? [])
-      if (replica.chain === chain && replica.question?.kind === 'version') return name
+    for (const replica of replicas?.values() ?? []) if (replica.chain === chain && fits(replica)) return name
   return null
 }
 

@@ -1,5 +1,5 @@
 import { EPOCHS_SKIPPED } from '../../coordinator/manager/recovery.ts'
-import { type ChainConfig, type Member, servingMembers } from '../../protocol/chain-config.ts'
+import { type ChainConfig, type Member, servingMembers, turned } from '../../protocol/chain-config.ts'
 import { must } from './violation.ts'
 
 /**
@@ -35,7 +35,9 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   const stayed = before.members.filter((member) => sameLife(after, member) !== null)
   const kept = after.members.filter((member) => sameLife(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
-  must('UpdatePropagation', inOrder, who, words)
+  const isTurn =
+    before.yielding === true && turned(before.members).every((member, i) => kept[i]?.server === member.server)
+  must('UpdatePropagation', inOrder || isTurn, who, words)
 }
 
 /**

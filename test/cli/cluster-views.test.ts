@@ -283,8 +283,8 @@ describe('rebalance', () => {
     expect(short).toMatch(/^nothing is moved before all chains are well: c0: n1 \(2 are wanted\)/)
   })
 
-  test('says whether a spare stands in while a head moves', () => {
-    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+  test('moves a head without a spare', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => ({ ...registration(server), movesSlots: true }))
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = tree([], servers)
       return planText({
@@ -300,11 +300,8 @@ describe('rebalance', () => {
         }),
       })
     }
-    expect(planOf(['n1', 'n2'], ['n1', 'n3'], ['n2', 'n3'])).toBe(
-      '1. n3 becomes the head of c1, while n2 stands in for those that leave and join again: then heads are spread more evenly over the servers',
-    )
-    expect(planOf(['n1', 'n2', 'n3'], ['n1', 'n2', 'n3'])).toMatch(
-      /no server is spare, so one member less serves/,
+    expect(planOf(['n1', 'n2', 'n3'], ['n1', 'n2', 'n3'])).toBe(
+      '1. n2 becomes the head of c0: then heads are spread more evenly over the servers',
     )
   })
 })

@@ -56,3 +56,26 @@ test(
       expect((await membersOf(cluster, 'c1')).length).toBe(3)
     }),
 )
+
+test(
+  'a head moves without a spare: no member leaves or joins, and no operation fails',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster({ servers: 3, coordinators: 1 }, async (testing) => {
+      const { cluster } = testing
+      const operator = new Operator(cluster)
+      const load = await ClusterLoad.start(testing)
+      const [moveHead = ''] = commandsBelow('**Another head.**')
+      const epochNow = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
+      for (const turns of [1, 2]) {
+        await load.progress()
+        const [before, epoch] = [await membersOf(cluster), await epochNow()]
+        await operator.type(moveHead.replace('n2', before[turns] ?? ''))
+        await load.progress()
+        expect(await membersOf(cluster)).toEqual([...before.slice(turns), ...before.slice(0, turns)])
+        expect(await epochNow(), 'one epoch to yield, and one to turn').toBe(epoch + 2 * turns)
+      }
+      await load.verify()
+      expect(load.errors).toEqual([])
+    }),
+)

@@ -197,7 +197,7 @@ export class ScenarioWorld {
   #config(words: readonly string[]): void {
     const world = this.#running
     const at = words.indexOf('joining')
-    const names = at < 0 ? words : words.slice(0, at)
+    const names = (at < 0 ? words : words.slice(0, at)).filter((word) => word !== 'yielding')
     const incarnationOf = (name: string) => this.#server(name).incarnation
     const members = names.map((word) => {
       const name = word.replace(/[*-]$/, '')
@@ -212,8 +212,9 @@ export class ScenarioWorld {
     const joiner = at < 0 ? undefined : words[at + 1]
     const joining =
       joiner === undefined ? null : { server: asServerId(joiner), incarnation: incarnationOf(joiner) }
-    const next: ChainConfig = { ...world.config, epoch: asEpoch(world.config.epoch + 1), members, joining }
-    world.publish(next)
+    const { yielding: _, ...before } = world.config
+    const next: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), members, joining }
+    world.publish(words.includes('yielding') ? { ...next, yielding: true } : next)
   }
 
   /** Everything is delivered and synced until nothing moves; only answers and reports are shown. */

@@ -1,6 +1,4 @@
-import { Load, sparesFor } from '../../../coordinator/manager/placement.ts'
 import { whyNotHead } from '../../../coordinator/manager/shape-rules.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../../protocol/cluster.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
@@ -28,8 +26,7 @@ export const moveHeadCommand = command({
     '$0 chain move-head c0 --to n2': 'after a rolling upgrade one server may be the head of every chain',
   },
   epilogue: [
-    'The members before the new head leave the chain one at a time, and join again at the tail. A spare server joins first, and leaves afterwards.',
-    'Without a spare, one member less serves meanwhile, so the chain needs three.',
+    'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied.',
     'Writes stop for a moment at each step. The manager does it, also if this command ends. With rebalance --auto on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
@@ -41,12 +38,8 @@ export const moveHeadCommand = command({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-      const view = managerView(tree)
-      const search = { view, state: newPlannerState(), load: Load.of(view), config, staying: config.members }
-      const hasSpare = sparesFor(search).length > 0
-      const refusal = whyNotHead(config, asServerId(to), hasSpare)
+      const refusal = whyNotHead(managerView(tree), config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
-      if (!hasSpare) say(`no server is spare, so one member less serves ${chain} meanwhile`)
       await client.ensurePath(PATHS.orders)
       await writeOrder(client, headOrderPath(chain), to)
       if (!wait) return say(`${to} is to be the head of ${chain}`)

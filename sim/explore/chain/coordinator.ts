@@ -49,8 +49,15 @@ export class Coordinator {
   readonly #expired = new Map<string, number>()
   readonly #replication: number
   readonly #broken: BrokenManager
+  /** The server that an operator wants as the head. */
+  readonly #head: ServerId | undefined
 
-  constructor(options: { readonly replication: number; readonly broken: BrokenManager }) {
+  constructor(options: {
+    readonly replication: number
+    readonly broken: BrokenManager
+    readonly head?: ServerId | undefined
+  }) {
+    this.#head = options.head
     this.#replication = options.replication
     this.#broken = options.broken
   }
@@ -130,7 +137,9 @@ export class Coordinator {
         reason: 'the manager errs',
       }
     try {
-      const { proposals } = plan(viewOf([tree], this.#replication), newPlannerState())
+      const heads = new Map(this.#head === undefined ? [] : [[tree.config.chain, this.#head]])
+      const view = { ...viewOf([tree], this.#replication), orders: { ...NO_ORDERS, heads } }
+      const { proposals } = plan(view, newPlannerState())
       const proposal = proposals.find(({ chain }) => chain === tree.config.chain)
       if (proposal === undefined) return null
       const config = this.#broken.writes?.(proposal) ?? proposal.config

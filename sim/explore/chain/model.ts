@@ -56,7 +56,7 @@ export class ChainModel implements Model {
 
   constructor(scope: Partial<ChainScope> = {}, broken: BrokenRule | null = null, wrap: Wrap = asItIs) {
     this.#scope = { ...CHAIN_SCOPE, ...scope }
-    const { members, joins, snapshots } = this.#scope
+    const { members, joins, turns, snapshots } = this.#scope
     this.#ids = Array.from({ length: members + joins }, (_, i) => asServerId(`n${i + 1}`))
     this.#packets.id('down', null)
     const limits: Partial<ChainLimits> = snapshots ? { retainedBytesMax: 1 } : {}
@@ -68,7 +68,11 @@ export class ChainModel implements Model {
       packets: this.#packets,
     })
     this.#locals = new LocalStates(wrap(machine))
-    this.#coordinator = new Coordinator({ replication: members + joins, broken: broken?.manager ?? {} })
+    this.#coordinator = new Coordinator({
+      replication: members + joins,
+      broken: broken?.manager ?? {},
+      head: turns > 0 ? this.#ids[turns] : undefined,
+    })
     if (this.#scope.holds !== null && this.#count > 4) throw new RangeError('holds: at most four servers')
     this.#row = new Row(this.#count)
     this.width = this.#row.width

@@ -167,6 +167,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       sentAt: age(heartbeatMs),
       ackedAt: age(heartbeatMs),
       since: age(stallMs),
+      leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
       sessionsScannedAt: 'skip', // no session lapses so soon
       sessionHeard: 'skip',
     },
@@ -423,5 +424,5 @@ export const namesServer = (config: ChainConfig, server: ServerId): boolean =>
 
 function waitingOf(replica: Replica): number[] {
   const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.question?.reads ?? [])]
-  return [...reads, ...[...replica.waiters.values()].flat()].map(({ request }) => request)
+  return [...reads, ...replica.parked, ...[...replica.waiters.values()].flat()].map(({ request }) => request)
 }

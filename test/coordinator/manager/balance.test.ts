@@ -16,8 +16,8 @@ const layoutOf = (world: World) =>
     .map(({ members }) => members.map(({ server }) => server).join('>'))
     .join(' ')
 
-const isCalm = ({ members, joining }: ChainConfig) =>
-  joining === null && members.every(({ serving, leaving }) => serving && !leaving)
+const isCalm = ({ members, joining, yielding }: ChainConfig) =>
+  joining === null && !yielding && members.every(({ serving, leaving }) => serving && !leaving)
 
 /** Pairs of members that share a zone, over all chains. */
 const sharedZones = (world: World) =>
@@ -68,7 +68,7 @@ function balance(world: World, servingMin: number): string[] {
       const serving = servingMembers(config).filter(({ leaving }) => !leaving).length
       expect(serving, JSON.stringify(config)).toBeGreaterThanOrEqual(servingMin)
     }
-    const isMoving = coming.length > 0 || world.managers.some(({ state }) => state.turns.size > 0)
+    const isMoving = coming.length > 0
     quiet = !isMoving && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
     if (isMoving || layoutOf(world) === layouts.at(-1)) continue
     expect(sharedZones(world), 'zones').toBeLessThanOrEqual(zones)
@@ -96,8 +96,7 @@ test('moves end, never go back, never break zones, and never leave a chain with 
       const byItself = balance(world, wanted)
       world.autoBalance = false
       world.balance = true
-      const hasSpare = world.servers.length > wanted
-      const byOrder = balance(world, hasSpare ? wanted : Math.min(wanted, Math.max(2, wanted - 1)))
+      const byOrder = balance(world, wanted)
       expect(world.balance, 'the order has ended').toBe(false)
       for (const layouts of [byItself, byOrder]) expect(new Set(layouts).size).toBe(layouts.length)
       moved += byItself.length + byOrder.length - 2
@@ -130,7 +129,7 @@ test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a r
   expect(gap(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
 })
 
-test('without a spare, heads only move by order', () => {
+test('without a spare, heads are spread by themselves, and all members go on serving', () => {
   const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
   for (const server of world.servers) world.register(server)
   rounds(world, 60)
@@ -141,9 +140,7 @@ test('without a spare, heads only move by order', () => {
     rounds(world, 60)
   }
   world.autoBalance = true
-  expect(balance(world, 3)).toEqual(['n1>n2>n3 n1>n2>n3 n1>n2>n3'])
-  world.balance = true
-  balance(world, 2)
+  expect(balance(world, 3)[0]).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
   expect(gap(world, ({ members }) => [members[0]?.server])).toBe(0)
 })
 

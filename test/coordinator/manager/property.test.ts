@@ -35,7 +35,7 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
   expect(
     lives.filter((one) => kept.includes(one)),
     `order: ${where}`,
-  ).toEqual(kept)
+  ).toEqual(step === 'turn' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
   for (const member of serving) {
     const was = before.members.find((m) => life(m) === life(member))
     if (was?.serving || step === 'reset') continue
@@ -245,6 +245,7 @@ describe('the planner in a hostile world', () => {
       'drop-gone',
       'drop-failed',
       'drop-left',
+      'yield',
       'leave',
       'return',
     ]

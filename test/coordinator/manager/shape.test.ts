@@ -1,8 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { C0, config, next, report, server, three, view } from './sketch.ts'
 
 describe('more or fewer members', () => {
@@ -52,61 +50,42 @@ describe('more or fewer members', () => {
 })
 
 describe('moving a head', () => {
-  const four = [...three, server('n4')]
-  /** Returns the rounds of one manager under an order to make n3 the head. */
-  const manager = (servers: typeof three) => {
+  const order = { servers: three, head: 'n3' }
+  const chain = { ...config(10, 'n1 n2 n3'), yielding: true } as const
+  const reports = [report('n1', 10, 'yielded'), report('n2', 10, 'member'), report('n3', 10, 'member')]
+
+  test('the head yields and becomes the tail, until the right member is the head', () => {
+    expect(next({ ...order, chain: config(9, 'n1 n2 n3') })).toBe('yield: n1 n2 n3 yielding')
+    expect(next({ ...order, chain, reports })).toBe('turn: n2 n3 n1')
+    expect(next({ ...order, chain: config(11, 'n2 n3 n1') })).toBe('yield: n2 n3 n1 yielding')
+    expect(next({ ...order, chain: config(13, 'n3 n1 n2') })).toBe('nothing: n3 is the head of c0')
+  })
+
+  test('the chain turns only when the head has yielded and all have heard of it, and does not wait for ever', () => {
     const state = newPlannerState()
-    return (chain: ChainConfig, ...reports: ReplicaReport[]) =>
-      next({ servers, head: 'n3', chain, reports }, state)
-  }
-
-  test('a spare joins first and leaves last, so that three members always serve', () => {
-    const step = manager([...four, server('n5')])
-    expect(step(config(9, 'n1 n2 n3'))).toBe('join: n1 n2 n3 +n4')
-    expect(step(config(10, 'n1 n2 n3', 'n4'), report('n4', 10, 'synced'))).toBe('append: n1 n2 n3 n4*')
-    expect(step(config(11, 'n1 n2 n3 n4*'))).toBe('nothing: ')
-    expect(step(config(12, 'n1 n2 n3 n4'))).toBe('leave: n1- n2 n3 n4')
-    expect(step(config(13, 'n1- n2 n3 n4'), report('n1', 13, 'left'))).toBe('drop-left: n2 n3 n4')
-    expect(step(config(14, 'n2 n3 n4'))).toBe('join: n2 n3 n4 +n1')
-    expect(step(config(15, 'n2 n3 n4', 'n1'), report('n1', 15, 'synced'))).toBe('append: n2 n3 n4 n1*')
-    expect(step(config(17, 'n2 n3 n4 n1'))).toBe('leave: n2- n3 n4 n1')
-    expect(step(config(19, 'n3 n4 n1'))).toBe('join: n3 n4 n1 +n2')
-    expect(step(config(22, 'n3 n4 n1 n2'))).toBe('leave: n3 n4- n1 n2')
-    expect(step(config(24, 'n3 n1 n2'))).toBe('nothing: n3 is the head of c0')
+    const busy = [report('n1', 10, 'member'), ...reports.slice(1)]
+    for (const said of [busy, reports.slice(0, 2)])
+      expect(next({ ...order, chain, reports: said }, state)).toMatch(/^nothing: c0 turns when n1/)
+    expect(next({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
-  test('the spare keeps the place of a member that cannot come back', () => {
-    const step = manager(four)
-    expect(step(config(9, 'n1 n3 n2'))).toBe('join: n1 n3 n2 +n4')
-    expect(step(config(12, 'n1 n3 n2 n4'))).toBe('leave: n1- n3 n2 n4')
-    expect(step(config(15, 'n3 n2 n4', 'n1'), report('n1', 15, 'failed'))).toBe('cancel-join: n3 n2 n4')
-    expect(step(config(16, 'n3 n2 n4'))).toBe('nothing: n3 is the head of c0')
+  test('any other change ends the yielding', () => {
+    expect(next({ ...order, servers: three.slice(0, 2), chain, reports })).toBe('drop-gone: n1 n2')
   })
 
-  test('the next manager finds a member too many, and keeps the one that is to be the head', () => {
-    expect(manager(four)(config(12, 'n1 n2 n4 n3'))).toBe('leave: n1 n2 n4- n3')
-  })
-
-  test('with a spare, the head of two members can move', () => {
-    const chain = config(9, 'n1 n2')
-    expect(next({ servers: three, factor: 2, head: 'n2', chain })).toBe('join: n1 n2 +n3')
-  })
-
-  test('without a spare, the members before the new head leave in turn, and join again', () => {
-    const step = manager(three)
-    expect(step(config(9, 'n1 n2 n3'))).toBe('leave: n1- n2 n3')
-    expect(step(config(10, 'n1- n2 n3'), report('n1', 10, 'left'))).toBe('drop-left: n2 n3')
-    expect(step(config(11, 'n2 n3'))).toBe('join: n2 n3 +n1')
-    expect(step(config(12, 'n2 n3', 'n1'), report('n1', 12, 'synced'))).toBe('append: n2 n3 n1*')
-    expect(step(config(13, 'n2 n3 n1*'))).toBe('nothing: ')
-    expect(step(config(14, 'n2 n3 n1'))).toBe('leave: n2- n3 n1')
-    expect(step(config(15, 'n3 n1 n2'))).toBe('nothing: n3 is the head of c0')
+  test('an overtaken head leaves, and joins again at once', () => {
+    const state = newPlannerState()
+    const step = (members: string, ...said: typeof reports) =>
+      next({ servers: three, chain: config(11, members), reports: said }, state)
+    expect(step('n2 n3 n1', report('n1', 11, 'failed'))).toBe('leave: n2 n3 n1-')
+    expect(step('n2 n3 n1-', report('n1', 11, 'left'))).toBe('drop-left: n2 n3')
+    expect(step('n2 n3')).toBe('join: n2 n3 +n1')
   })
 
   test('an order that cannot be carried out ends', () => {
-    const refused = (head: string, members: string, factor = 3) =>
-      next({ servers: three.slice(0, factor), factor, head, chain: config(9, members) })
-    expect(refused('n4', 'n1 n2 n3')).toBe('nothing: n4 does not serve c0, so it cannot be its head')
-    expect(refused('n2', 'n1 n2', 2)).toMatch(/only 1 of its members would serve\. Start another server/)
+    const calm = { ...order, chain: config(9, 'n1 n2 n3') }
+    expect(next({ ...calm, head: 'n4' })).toBe('nothing: n4 does not serve c0, so it cannot be its head')
+    const servers = three.map((one) => ({ ...one, movesSlots: one.server !== 'n2' }))
+    expect(next({ ...calm, servers })).toMatch(/cannot move while n2 runs a version that does not know how/)
   })
 })

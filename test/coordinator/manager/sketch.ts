@@ -39,6 +39,7 @@ export function server(
     ),
     draining,
     full,
+    movesSlots: true,
   }
   return registration
 }
@@ -64,7 +65,9 @@ export const show = (c: ChainConfig) =>
       ({ server: id, incarnation, serving, leaving }) =>
         `${id}${incarnation === 1 ? '' : `@${incarnation}`}${serving ? '' : '*'}${leaving ? '-' : ''}`,
     )
-    .join(' ') + (c.joining ? ` +${c.joining.server}` : '')
+    .join(' ') +
+  (c.joining ? ` +${c.joining.server}` : '') +
+  (c.yielding ? ' yielding' : '')
 
 export function report(
   id: string,

@@ -189,6 +189,8 @@ export class World {
       replica.answers = false
       chain.silences.add(fact)
       this.report(server, chainId, 'left', null)
+    } else if (config.yielding) {
+      this.report(server, chainId, member === config.members[0] ? 'yielded' : 'member', null)
     } else if (!member) {
       const source = config.members.at(-1)
       const last = source && this.#obeying(source.server, source.incarnation, config)
@@ -347,6 +349,7 @@ export class World {
         holds: Object.fromEntries([...server.disk].map(([id, held]) => [id, { ...held, commit: held.last }])),
         draining: server.draining,
         bytes: this.bytes,
+        movesSlots: true,
       })
     }
     return registered
