@@ -16,6 +16,8 @@ export class StarGroups extends CopyGroups {
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkSurvives(entry, server.name, starAt(server, chain)?.config ?? null, (member) => {
+      // A store applies late. The entry may have committed in its own epoch, before this newcomer was one.
+      if (!member.serving && entry.epoch < (starAt(server, chain)?.config?.epoch ?? 0)) return true
       const found = this.servers.find(({ id }) => id === member.server)
       const replica = found === undefined ? null : (starAt(found, chain)?.replica ?? null)
       return replica?.incarnation !== member.incarnation || found?.durablyHolds(chain, entry) !== null
