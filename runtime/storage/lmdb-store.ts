@@ -4,11 +4,8 @@
  * transaction, with the position that they lead to. So the file always holds exactly the state at some
  * position.
  *
- * This relies on LMDB's "overlapping sync", which is on by default (see the README of lmdb). A commit is
- * visible first and synced later. All pages of a transaction are on the disk before the meta page that makes
- * it the newest *flushed* one. After a crash of the process the newest commit is used, and after a power cut
- * (another boot id) the newest flushed one. So the file is always whole, but may be behind: the write-ahead
- * log must keep everything after the last position that `onFlushed` has named.
+ * A batch is on the disk before `onFlushed` names its position. After a crash or a power cut, the file is
+ * whole, but may be behind: the write-ahead log must keep everything after the last position that was named.
  */
 import type {
   SessionRecord,
@@ -43,16 +40,11 @@ import { asError } from '../as-error.ts'
 import { isDiskFull } from './disk-space.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 import { mergedItems, taken, visibleLayers } from './lmdb/merged-items.ts'
-import { OneAtATime } from './lmdb/one-at-a-time.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
 import { RecentItems } from './lmdb/recent-items.ts'
-import { causeOf, StoreFile } from './lmdb/store-file.ts'
+import { StoreFile } from './lmdb/store-file.ts'
 
 const NEVER = asMillis(0)
-const disk = new OneAtATime()
-
-/** Whether any store of this process is writing a batch to the disk. */
-export const isStoreWriting = (): boolean => disk.isBusy
 
 type Stamp = Pick<Versioned, 'version' | 'expiresAtWallMs'>
 
@@ -69,7 +61,7 @@ export interface LmdbStoreOptions {
   /**
    * A batch is cut when it is this large, has this many keys, or is this old. Batches are rare, so that a key
    * that changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
-   * rewrites a page for nearly every key. The bound on keys limits the pause of this thread.
+   * rewrites a page for nearly every key. The bound on keys limits the memory of small items.
    * Defaults: 32 MiB, 16,384, 5 s.
    */
   readonly batchBytes?: number
@@ -99,10 +91,8 @@ export class LmdbStore implements DurableStore {
   /** Batches that wait to be written, the newest first. */
   #sealed: SealedOverlay[] = []
   #writing: Promise<void> | null = null
-  #lastFlush: Promise<void> = Promise.resolve()
   #sealCount = 0
   #writtenCount = 0
-  #flushedCount = 0
   #flushed = EMPTY_POSITION
   #timer: NodeJS.Timeout | null = null
   #immediate: NodeJS.Immediate | null = null
@@ -119,7 +109,9 @@ export class LmdbStore implements DurableStore {
       delayMs: options.batchDelayMs ?? BATCH.delayMs,
     }
     this.#file = new StoreFile(options.path)
-    this.#load()
+    // Reads do not look beneath an overlay that was cleared, and its batch creates the file.
+    if (this.#file.exists) this.#load()
+    else this.#active.clear()
   }
 
   get(key: Key): Versioned | null {
@@ -178,7 +170,8 @@ export class LmdbStore implements DurableStore {
   }
 
   get meta(): StoreMeta {
-    return { ...this.#meta, applied: this.#applied }
+    const { memberEpoch, receivingSnapshot } = this.#meta
+    return { applied: this.#applied, memberEpoch, receivingSnapshot }
   }
 
   expired(wallMs: Millis, limit: number): Key[] {
@@ -248,7 +241,6 @@ export class LmdbStore implements DurableStore {
     this.#seal()
     const upTo = this.#sealCount
     while (this.#writtenCount < upTo && this.#failure === null) await this.#writeSealed()
-    await this.#lastFlush
     if (this.#failure !== null) throw this.#failure
     return this.#flushed
   }
@@ -264,9 +256,7 @@ export class LmdbStore implements DurableStore {
     } finally {
       if (this.#timer !== null) clearTimeout(this.#timer)
       if (this.#immediate !== null) clearImmediate(this.#immediate)
-      // After a failed commit, the library waits forever for its sync. The file then stays open until the
-      // process ends.
-      if (this.#failure === null) await this.#file.close()
+      await this.#file.close()
     }
   }
 
@@ -354,14 +344,13 @@ export class LmdbStore implements DurableStore {
     this.#seal()
     void this.#writeSealed()
     const layers = visibleLayers(this.#sealed.map(({ overlay }) => overlay))
-    const beneath = layers.at(-1)?.cleared !== true
-    const reading = this.#file.beginReading()
+    const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
     let open = true
     const close = () => {
       if (!open) return
       open = false
       this.#snapshots.delete(close)
-      reading.done()
+      reading?.done()
     }
     this.#snapshots.add(close)
     return {
@@ -371,7 +360,7 @@ export class LmdbStore implements DurableStore {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
         const prefix = asKey('')
         const start = after ?? prefix
-        const stored = beneath ? this.#file.items.from(start, reading) : null
+        const stored = reading === null ? null : this.#file.items.from(start, reading)
         return taken(mergedItems(layers, stored, start), { prefix, after, limit: Infinity, bytesMax })
       },
       close,
@@ -421,43 +410,24 @@ export class LmdbStore implements DurableStore {
       for (;;) {
         const oldest = this.#sealed.at(-1)
         if (oldest === undefined || this.#failure !== null) return
-        await disk.run(() => this.#writeBatch(oldest))
+        await this.#file.write(oldest, () => this.#sealed.length > 1)
+        this.#onWritten(oldest.meta)
       }
     } catch (error) {
-      await this.#fail(error)
+      this.#fail(error)
     }
   }
 
-  async #writeBatch(oldest: SealedOverlay): Promise<void> {
-    const batch = this.#writtenCount + 1
-    const writes = await this.#file.prepare(oldest, () => this.#sealed.length > 1)
-    const committed = this.#file.write(oldest, writes)
-    this.#lastFlush = committed
-      .then(() => committed.flushed)
-      .then(
-        () => this.#onBatchFlushed(batch, oldest.meta),
-        // The failure is reported where the commit is awaited.
-        () => {},
-      )
-    await committed
-    this.#file.seeCommitted()
+  #onWritten({ applied, memberEpoch }: StoreMeta): void {
     this.storedBytes = this.#file.items.bytes
     this.#sealed.pop()
-    this.#writtenCount = batch
-    await this.#lastFlush
-  }
-
-  #onBatchFlushed(batch: number, { applied, memberEpoch }: StoreMeta): void {
-    if (batch <= this.#flushedCount || this.#failure !== null) return
-    this.#flushedCount = batch
+    this.#writtenCount++
     this.#flushed = applied
     this.#options.onFlushed?.(applied, memberEpoch)
   }
 
   /** Reports a failure. The overlays stay, so that reads stay right. The process should leave its chains. */
-  async #fail(error: unknown): Promise<void> {
-    if (this.#failure !== null) return
-    const cause = await causeOf(error)
+  #fail(cause: unknown): void {
     const { path } = this.#options
     // LMDB reports an I/O error if the disk has room for only a part of a write.
     const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message

@@ -1,30 +1,55 @@
-import type { Database } from 'lmdb'
-import type { PhysicalKey } from './physical-keys.ts'
+import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 
-/** A sub-database of byte strings. */
-export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
+/** The sub-databases of a store's file. A prepared write names one by its place in this list. */
+export const DATABASES = ['items', 'expiries', 'sessions', 'state'] as const
+export type DatabaseName = (typeof DATABASES)[number]
+
+const CHUNK_BYTES = 256 * 1024
+const HEADER_BYTES = 7
+const REMOVAL = -1
 
 /**
- * The encoded puts and removals of one transaction. The library takes a transaction in one synchronous call,
- * during which the server answers nobody. So all other work is done before that call.
+ * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
+ * Each write has the number of its database (1 byte), the lengths of its key (2) and its value (4; -1 for a
+ * removal), the key and the value.
  */
 export class PreparedWrites {
-  readonly #databases: BinaryDatabase[] = []
-  readonly #keys: PhysicalKey[] = []
-  readonly #values: (Uint8Array | null)[] = []
+  readonly #full: Uint8Array<ArrayBuffer>[] = []
+  #chunk = Buffer.allocUnsafeSlow(0)
+  #used = 0
 
-  /** @param value - null removes the key. */
-  add(database: BinaryDatabase, key: PhysicalKey, value: Uint8Array | null): void {
-    this.#databases.push(database)
-    this.#keys.push(key)
-    this.#values.push(value)
+  put(database: DatabaseName, key: PhysicalKey, value: Uint8Array): void {
+    this.reserve(database, key, value.length).set(value)
   }
 
-  /** Hands all writes to the library, in their order. The caller has begun a `batch` of the root database. */
-  queue(): void {
-    this.#keys.forEach((key, i) => {
-      const value = this.#values[i]
-      void (value ? this.#databases[i]?.put(key, value) : this.#databases[i]?.remove(key))
-    })
+  /** Adds a put. @returns the place that the caller must fill with the value. */
+  reserve(database: DatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
+    this.#add(database, key, valueBytes)
+    return this.#chunk.subarray(this.#used - valueBytes, this.#used)
+  }
+
+  remove(database: DatabaseName, key: PhysicalKey): void {
+    this.#add(database, key, REMOVAL)
+  }
+
+  /** All writes so far, in their order. No two chunks share memory, and no write spans two chunks. */
+  get chunks(): Uint8Array<ArrayBuffer>[] {
+    return this.#used === 0 ? this.#full : [...this.#full, this.#chunk.subarray(0, this.#used)]
+  }
+
+  #add(database: DatabaseName, key: PhysicalKey, valueBytes: number): void {
+    const keyBytes = 1 + key.length
+    const bytes = HEADER_BYTES + keyBytes + Math.max(valueBytes, 0)
+    if (this.#used + bytes > this.#chunk.length) {
+      if (this.#used > 0) this.#full.push(this.#chunk.subarray(0, this.#used))
+      this.#chunk = Buffer.allocUnsafeSlow(Math.max(bytes, CHUNK_BYTES))
+      this.#used = 0
+    }
+    const [chunk, at] = [this.#chunk, this.#used]
+    chunk.writeUInt8(DATABASES.indexOf(database), at)
+    chunk.writeUInt16LE(keyBytes, at + 1)
+    chunk.writeInt32LE(valueBytes, at + 3)
+    PHYSICAL_KEY_ENCODER.writeKey(key, chunk, at + HEADER_BYTES)
+    this.#used += bytes
   }
 }

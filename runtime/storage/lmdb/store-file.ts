@@ -1,16 +1,17 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { open, type RootDatabase } from 'lmdb'
+import { open } from 'lmdb'
 import type { SessionRecord } from '../../../chain/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { checkRoom } from '../disk-space.ts'
 import { FormatError } from '../format-error.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { type BinaryDatabase, PreparedWrites } from './prepared-writes.ts'
+import { PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
 import { openBinary, StoredExpiries, StoredItems, type Transaction } from './stored-items.ts'
+import { runInWriter } from './writer-thread.ts'
 
 const FORMAT = 2
 const PAGE_BYTES = 4096
@@ -24,40 +25,58 @@ const KEYS_PER_TURN = 1024
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
 /** The names are LMDB's own. */
-const FILES = ['data.mdb', 'lock.mdb']
+const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
 const hasContent = (file: string) => (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
+const fileOptions = (path: string) =>
+  ({
+    path,
+    noSubdir: false,
+    pageSize: PAGE_BYTES,
+    mapSize: MAP_BYTES,
+    maxDbs: 4,
+    encoding: 'binary',
+  }) as const
+
+function openFile(path: string) {
+  const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
+  const [sessions, state] = [openBinary(root, 'sessions'), openBinary(root, 'state')]
+  return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
+}
 
 /** The LMDB file of one store: items, expiries, client sessions, and the position that they stand for. */
 export class StoreFile {
-  readonly items: StoredItems
-  readonly expiries: StoredExpiries
   readonly #path: string
-  readonly #root: RootDatabase
-  readonly #sessions: BinaryDatabase
-  readonly #state: BinaryDatabase
+  #opened: ReturnType<typeof openFile> | null = null
 
-  /** Creates the file if it is absent. @param path - a directory of its own. */
+  /**
+   * Opens the file if there is one. Otherwise the first `write` creates it, in the writing thread: that takes
+   * several syncs, and clients of the server's other chains would wait for them.
+   *
+   * @param path - a directory of its own.
+   */
   constructor(path: string) {
     this.#path = path
     fs.mkdirSync(path, { recursive: true })
-    if (!FILES.every((name) => hasContent(join(path, name)))) checkRoom(path)
-    this.#root = open({
-      path,
-      noSubdir: false,
-      pageSize: PAGE_BYTES,
-      mapSize: MAP_BYTES,
-      maxDbs: 4,
-      separateFlushed: true,
-      eventTurnBatching: false, // it would make a promise of its own, whose rejection nobody can catch
-      // The writing thread begins when a batch is whole. Before, it would compete with this one for a core.
-      ...{ batchStartThreshold: Number.POSITIVE_INFINITY },
-      encoding: 'binary',
-      keyEncoder: PHYSICAL_KEY_ENCODER,
-    })
-    this.items = new StoredItems(this.#root)
-    this.expiries = new StoredExpiries(this.#root)
-    this.#sessions = openBinary(this.#root, 'sessions')
-    this.#state = openBinary(this.#root, 'state')
+    if (!hasContent(join(path, DATA_FILE)) || !hasContent(join(path, LOCK_FILE))) checkRoom(path)
+    if (hasContent(join(path, DATA_FILE))) this.#opened = openFile(path)
+  }
+
+  /** Nothing may be read while the file does not exist. */
+  get exists(): boolean {
+    return this.#opened !== null
+  }
+
+  get items(): StoredItems {
+    return this.#file.items
+  }
+
+  get expiries(): StoredExpiries {
+    return this.#file.expiries
+  }
+
+  get #file(): ReturnType<typeof openFile> {
+    if (this.#opened === null) throw new Error(`the store in ${this.#path} is read before it has a file`)
+    return this.#opened
   }
 
   /**
@@ -65,7 +84,7 @@ export class StoreFile {
    * file.
    */
   readMeta(): OverlayMeta | null {
-    const bytes = this.#state.get(META_KEY)
+    const bytes = this.#file.state.get(META_KEY)
     if (bytes === undefined) return null
     const { format, ...meta } = JSON.parse(Buffer.from(bytes).toString()) as OverlayMeta & { format: number }
     if (format !== FORMAT) throw new FormatError(`the store in ${this.#path}`, format, `format ${FORMAT}`)
@@ -73,82 +92,56 @@ export class StoreFile {
   }
 
   *readSessions(): Generator<SessionRecord, void> {
-    for (const { value } of this.#sessions.getRange({ start: '' })) yield decodeSession(value)
+    for (const { value } of this.#file.sessions.getRange({ start: '' })) yield decodeSession(value)
   }
 
   /** Lets `items` be read as they are now, whatever is written meanwhile. The caller ends it with `done`. */
   beginReading(): Transaction {
-    return this.#root.useReadTransaction()
+    return this.#file.root.useReadTransaction()
   }
 
   /**
-   * Encodes a batch, some keys in each turn, so that requests are answered meanwhile.
+   * Writes a batch in one transaction. When this resolves, reads see it, and it would survive a power cut.
    *
-   * @param isUrgent - whether the rest has to be done at once, because further batches wait.
+   * @param isUrgent - whether further batches wait. Otherwise it is encoded over several turns, so that
+   * requests are answered meanwhile.
    */
-  async prepare(
-    { overlay, meta, sessions }: SealedOverlay,
-    isUrgent: () => boolean,
-  ): Promise<PreparedWrites> {
-    const writes = new PreparedWrites()
-    let count = 0
-    for (const [key, item] of overlay.items) {
-      this.#prepareItem(key, item, writes)
-      if (++count % KEYS_PER_TURN === 0 && !isUrgent()) await nextTurn()
-    }
-    for (const [session, record] of sessions)
-      writes.add(this.#sessions, orderedNumber(session), record === null ? null : encodeSession(record))
-    writes.add(this.#state, META_KEY, Buffer.from(JSON.stringify({ format: FORMAT, ...meta })))
-    return writes
-  }
-
-  #prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {
-    const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
-    const at = value === null ? NEVER : expiresAtWallMs
-    if (value === null) this.items.remove(key, writes)
-    else this.items.put(key, { value, version, expiresAtWallMs }, writes)
-    if (beneath !== NEVER && beneath !== at) this.expiries.remove(key, beneath, writes)
-    if (at !== NEVER && at !== beneath) this.expiries.put(key, at, writes)
-  }
-
-  /**
-   * Writes a prepared batch in one transaction. It settles when the transaction has committed, and `flushed`
-   * when it would survive a power cut.
-   */
-  write(
-    { overlay }: SealedOverlay,
-    writes: PreparedWrites,
-  ): Promise<unknown> & { flushed?: Promise<unknown> } {
-    return this.#root.batch(() => {
-      if (overlay.cleared) {
-        this.items.clear()
-        this.expiries.clear()
-        void this.#sessions.clearAsync()
-      }
-      writes.queue()
+  async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
+    await runInWriter(async () => {
+      const { chunks } = await prepared(batch, isUrgent)
+      if (!this.exists) checkRoom(this.#path)
+      return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
     })
+    this.#opened ??= openFile(this.#path)
+    this.#opened.root.resetReadTxn() // otherwise a read could still see the state before the commit
   }
 
-  /** Must follow a commit: otherwise a read could still see the state before it. */
-  seeCommitted(): void {
-    this.#root.resetReadTxn()
-  }
-
-  close(): Promise<void> {
-    return this.#root.close()
+  async close(): Promise<void> {
+    await runInWriter(async () => ({ type: 'close', file: fileOptions(this.#path) }))
+    await this.#opened?.root.close()
   }
 }
 
-/**
- * Finds the reason of a failed commit. The library rejects the commit first and gives the reason by a second
- * promise, which must not stay unhandled.
- */
-export async function causeOf(error: unknown): Promise<unknown> {
-  if (!(error instanceof Error) || !('commitError' in error) || !(error.commitError instanceof Promise))
-    return error
-  const reason = error.commitError.then(
-    () => error,
-    (cause: unknown) => cause,
-  )
-  return Promise.race([reason, new Promise((resolve) => setTimeout(resolve, 1000, error))])
+async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: () => boolean) {
+  const writes = new PreparedWrites()
+  let count = 0
+  for (const [key, item] of overlay.items) {
+    prepareItem(key, item, writes)
+    if (++count % KEYS_PER_TURN === 0 && !isUrgent()) await nextTurn()
+  }
+  for (const [session, record] of sessions) {
+    if (record === null) writes.remove('sessions', orderedNumber(session))
+    else writes.put('sessions', orderedNumber(session), encodeSession(record))
+  }
+  writes.put('state', META_KEY, Buffer.from(JSON.stringify({ format: FORMAT, ...meta })))
+  return writes
+}
+
+function prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {
+  const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
+  const at = value === null ? NEVER : expiresAtWallMs
+  if (value === null) StoredItems.remove(key, writes)
+  else StoredItems.put(key, { value, version, expiresAtWallMs }, writes)
+  if (beneath !== NEVER && beneath !== at) StoredExpiries.remove(key, beneath, writes)
+  if (at !== NEVER && at !== beneath) StoredExpiries.put(key, at, writes)
 }

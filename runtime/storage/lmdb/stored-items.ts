@@ -1,4 +1,4 @@
-import type { RootDatabase, RootDatabaseOptions } from 'lmdb'
+import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import type { StoredItem } from '../../../chain/clean-store.ts'
 import type { Due } from '../../../chain/memory-store.ts'
 import type { Versioned } from '../../../protocol/commands.ts'
@@ -14,7 +14,7 @@ import {
   physicalKey,
   readOrderedNumber,
 } from './physical-keys.ts'
-import type { BinaryDatabase, PreparedWrites } from './prepared-writes.ts'
+import type { DatabaseName, PreparedWrites } from './prepared-writes.ts'
 
 /**
  * Version and expiry stand before the value. A long key, with its length, stands between them and the value.
@@ -22,14 +22,25 @@ import type { BinaryDatabase, PreparedWrites } from './prepared-writes.ts'
 const STAMP_BYTES = 16
 const EMPTY = Buffer.alloc(0)
 
+/** A sub-database of byte strings. */
+type BinaryDatabase = Database<Uint8Array, PhysicalKey>
+
 /** The library does not export this type by name. */
 export type Transaction = ReturnType<RootDatabase['useReadTransaction']>
 
-export function openBinary(root: RootDatabase, name: string): BinaryDatabase {
+/** This encoder lets a cursor hand out the library's own buffer. Otherwise it allocates one per value. */
+const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+
+export function openBinary(
+  root: RootDatabase,
+  name: DatabaseName,
+  encoder?: typeof UNCOPIED,
+): BinaryDatabase {
   // The library's type of these options lacks `keyEncoder`, which it documents for every database.
   const options: RootDatabaseOptions & { name: string } = {
     name,
     encoding: 'binary',
+    ...(encoder && { encoder }),
     keyEncoder: PHYSICAL_KEY_ENCODER,
   }
   return root.openDB<Uint8Array, PhysicalKey>(options)
@@ -43,12 +54,13 @@ export class StoredItems {
   readonly #db: BinaryDatabase
 
   constructor(root: RootDatabase) {
-    this.#db = openBinary(root, 'items')
+    this.#db = openBinary(root, 'items', UNCOPIED)
   }
 
   get(key: Key): Versioned | null {
     const bytes = this.#db.getBinaryFast(physicalKey(key))
-    return bytes === undefined ? null : readItem(key, bytes)
+    if (bytes === undefined) return null
+    return { value: valueIn(key, bytes), version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
   /** Size of the pages in use. The file itself never shrinks. */
@@ -60,7 +72,7 @@ export class StoredItems {
   /** Reads only version and expiry. */
   stamp(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
     const bytes = this.#db.getBinaryFast(physicalKey(key))
-    return bytes === undefined ? null : readStamp(bytes)
+    return bytes === undefined ? null : { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
   /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
@@ -70,20 +82,25 @@ export class StoredItems {
     for (const { key: physical, value } of this.#db.getRange(range)) {
       const bytes = value as Buffer
       const key = isLongPhysical(physical) ? readLongKey(bytes) : asKey(physical)
+      const item = {
+        key,
+        value: valueIn(key, bytes),
+        version: versionIn(bytes),
+        expiresAtWallMs: expiryIn(bytes),
+      }
       if (group[0] !== undefined && groupOf(group[0].key) !== groupOf(key)) {
         yield* inOrder(group, start)
         group = []
       }
-      const item = { key, ...readItem(key, bytes) }
       if (isLong(key)) group.push(item)
       else if (key >= start) yield item
     }
     yield* inOrder(group, start)
   }
 
-  put(key: Key, item: Versioned, writes: PreparedWrites): void {
+  static put(key: Key, item: Versioned, writes: PreparedWrites): void {
     const keyBytes = isLong(key) ? 2 + key.length : 0
-    const bytes = Buffer.allocUnsafe(STAMP_BYTES + keyBytes + item.value.length)
+    const bytes = writes.reserve('items', physicalKey(key), STAMP_BYTES + keyBytes + item.value.length)
     bytes.writeDoubleLE(item.version, 0)
     bytes.writeDoubleLE(item.expiresAtWallMs, 8)
     if (keyBytes > 0) {
@@ -91,15 +108,10 @@ export class StoredItems {
       bytes.write(key, STAMP_BYTES + 2, 'latin1')
     }
     bytes.set(item.value, STAMP_BYTES + keyBytes)
-    writes.add(this.#db, physicalKey(key), bytes)
   }
 
-  remove(key: Key, writes: PreparedWrites): void {
-    writes.add(this.#db, physicalKey(key), null)
-  }
-
-  clear(): void {
-    void this.#db.clearAsync()
+  static remove(key: Key, writes: PreparedWrites): void {
+    writes.remove('items', physicalKey(key))
   }
 }
 
@@ -111,13 +123,13 @@ export class StoredExpiries {
     this.#db = openBinary(root, 'expiries')
   }
 
-  put(key: Key, at: Millis, writes: PreparedWrites): void {
+  static put(key: Key, at: Millis, writes: PreparedWrites): void {
     const long = isLong(key) ? Buffer.from(key, 'latin1') : EMPTY
-    writes.add(this.#db, orderedNumber(at) + physicalKey(key), long)
+    writes.put('expiries', orderedNumber(at) + physicalKey(key), long)
   }
 
-  remove(key: Key, at: Millis, writes: PreparedWrites): void {
-    writes.add(this.#db, orderedNumber(at) + physicalKey(key), null)
+  static remove(key: Key, at: Millis, writes: PreparedWrites): void {
+    writes.remove('expiries', orderedNumber(at) + physicalKey(key))
   }
 
   /** Yields the keys that are due at `wallMs`, soonest first. */
@@ -130,24 +142,15 @@ export class StoredExpiries {
       yield { key: asKey(key), at }
     }
   }
-
-  clear(): void {
-    void this.#db.clearAsync()
-  }
 }
 
-const readStamp = (bytes: Buffer) => ({
-  version: asSeq(bytes.readDoubleLE(0)),
-  expiresAtWallMs: asMillis(bytes.readDoubleLE(8)),
-})
+const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(0))
+const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(8))
+const valueIn = (key: Key, bytes: Buffer) =>
+  copyOf(bytes, isLong(key) ? STAMP_BYTES + 2 + key.length : STAMP_BYTES)
 
 const readLongKey = (bytes: Buffer) =>
   asKey(bytes.toString('latin1', STAMP_BYTES + 2, STAMP_BYTES + 2 + bytes.readUInt16LE(STAMP_BYTES)))
-
-function readItem(key: Key, bytes: Buffer): Versioned {
-  const from = isLong(key) ? STAMP_BYTES + 2 + key.length : STAMP_BYTES
-  return { value: copyOf(bytes, from), ...readStamp(bytes) }
-}
 
 const SLAB_BYTES = 8192
 let slab = Buffer.allocUnsafeSlow(SLAB_BYTES)

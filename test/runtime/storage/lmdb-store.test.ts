@@ -90,6 +90,32 @@ describe('reaching the disk', () => {
     expect(copy.scan(everything)).toEqual(store.scan(everything))
   })
 
+  test('a new store answers before it has a file, and its first batch creates one', async () => {
+    const store = start()
+    store.apply(entry(1, 'a', new Uint8Array(1)))
+    const everything = { prefix: asKey(''), after: null, limit: 10 }
+    const seen = () => [store.get(asKey('b')), store.scan(everything).length, store.expired(asMillis(1), 1)]
+    expect(seen()).toEqual([null, 1, []])
+    expect(fs.readdirSync(join(path, 'store'))).toEqual([])
+    const snapshot = store.snapshot()
+    await store.flush()
+    expect(snapshot.page(null, 1000)).toHaveLength(1)
+    expect(fs.readdirSync(join(path, 'store'))).toContain('data.mdb')
+    expect(seen()).toEqual([null, 1, []])
+  })
+
+  test('a file whose keys are written again and again reuses its pages', async () => {
+    const store = start()
+    const sizes: number[] = []
+    for (let seq = 1; seq <= 10_000; seq++) {
+      store.apply(entry(seq, `k${seq % 500}`, new Uint8Array(100)))
+      if (seq % 500 !== 0) continue
+      await store.flush()
+      sizes.push(fs.statSync(join(path, 'store', 'data.mdb')).size)
+    }
+    expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
+  })
+
   test('a large store keeps its count', async () => {
     const store = start()
     for (let seq = 1; seq <= 30_000; seq++) {
@@ -143,7 +169,7 @@ describe('a full disk', () => {
       await again.close()
     } finally {
       quiet.mockRestore()
-      execFileSync('umount', ['--lazy', disk]) // the failed store keeps its file open
+      execFileSync('umount', [disk]) // this fails if a store has left its file open
     }
   })
 })

@@ -1,0 +1,122 @@
+/**
+ * The thread that writes the batches of all stores of this process, one after another.
+ *
+ * The library has a writing thread of its own. But it takes a transaction in one synchronous call, during
+ * which the server answers nobody, and its thread competes with the server for a core. This one takes a
+ * transaction as a few buffers, and on Linux it has a lower priority than the threads that clients wait for.
+ */
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
+import type * as Os from 'node:os'
+import { type MessagePort, Worker } from 'node:worker_threads'
+import type * as Lmdb from 'lmdb'
+import { DATABASES } from './prepared-writes.ts'
+
+/** The options of a store's file. The library shares an open file between threads. */
+type FileOptions = Lmdb.RootDatabaseOptionsWithPath & { readonly path: string }
+
+type Job =
+  | {
+      readonly type: 'write'
+      readonly file: FileOptions
+      /** Whether the transaction begins by emptying all databases. */
+      readonly clears: boolean
+      /** The chunks of a `PreparedWrites`. */
+      readonly chunks: readonly Uint8Array<ArrayBuffer>[]
+    }
+  | { readonly type: 'close'; readonly file: FileOptions }
+
+let worker: Worker | null = null
+let lastJob: Promise<unknown> = Promise.resolve()
+let openJobs = 0
+
+/** Whether any store of this process is writing a batch to the disk. */
+export const isStoreWriting = (): boolean => openJobs > 0
+
+/**
+ * Prepares and runs a job when all earlier ones have ended. So the stores of many chains, whose timers end
+ * together, do not all encode in one turn. A write is one transaction, and would survive a power cut when
+ * this resolves.
+ */
+export function runInWriter(prepare: () => Promise<Job>): Promise<void> {
+  openJobs++
+  const done = lastJob
+    .then(prepare)
+    .then(handOver)
+    .finally(() => openJobs--)
+  lastJob = done.catch(() => {}) // its caller hears of it
+  return done
+}
+
+async function handOver(job: Job): Promise<void> {
+  worker ??= startWorker()
+  const thread = worker
+  thread.ref()
+  thread.postMessage(job, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
+  const [error] = await once(thread, 'message').finally(() => thread.unref())
+  if (error !== null) throw error
+}
+
+function startWorker(): Worker {
+  const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
+  const parts = `require('node:worker_threads').parentPort, require(${lmdb}), require('node:os')`
+  // It is started from the text of a function, so that no file has to be found beside a bundle.
+  const source = `(${serveJobs})(${parts}, ${JSON.stringify(DATABASES)})`
+  return new Worker(source, { eval: true, execArgv: [] }).on('error', () => {
+    worker = null
+  })
+}
+
+/** Runs in the writing thread, so it must use nothing else of this file. */
+function serveJobs(port: MessagePort, lmdb: typeof Lmdb, os: typeof Os, names: readonly string[]): void {
+  type Database = Lmdb.Database<Uint8Array, Buffer>
+  const files = new Map<string, { root: Lmdb.RootDatabase; databases: Database[] }>()
+  try {
+    // Elsewhere, this would change the whole process. Five steps still leave it a quarter of a busy core.
+    if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + 5, 19))
+  } catch {
+    // A sandbox may forbid it.
+  }
+
+  function open(file: FileOptions) {
+    const root = lmdb.open(file)
+    const databases = names.map((name): Database => root.openDB({ name, keyEncoding: 'binary' }))
+    files.set(file.path, { root, databases })
+    return { root, databases }
+  }
+
+  // `PreparedWrites` describes the layout.
+  function writeChunk(databases: readonly Database[], chunk: Buffer): void {
+    for (let at = 0; at < chunk.length; ) {
+      const database = databases[chunk.readUInt8(at)] as Database
+      const valueAt = at + 7 + chunk.readUInt16LE(at + 1)
+      const valueBytes = chunk.readInt32LE(at + 3)
+      const key = chunk.subarray(at + 7, valueAt)
+      at = valueAt + Math.max(valueBytes, 0)
+      if (valueBytes < 0) database.removeSync(key)
+      else database.putSync(key, chunk.subarray(valueAt, at))
+    }
+  }
+
+  function run(job: Job): void {
+    if (job.type === 'close') {
+      void files.get(job.file.path)?.root.close()
+      files.delete(job.file.path)
+      return
+    }
+    const { root, databases } = files.get(job.file.path) ?? open(job.file)
+    root.transactionSync(() => {
+      if (job.clears) for (const database of databases) database.clearSync()
+      for (const { buffer, length } of job.chunks) writeChunk(databases, Buffer.from(buffer, 0, length))
+    })
+  }
+
+  port.on('message', (job: Job) => {
+    try {
+      run(job)
+      port.postMessage(null)
+    } catch (error) {
+      port.postMessage(new Error(error instanceof Error ? error.message : String(error)))
+    }
+  })
+}
