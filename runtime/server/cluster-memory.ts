@@ -10,7 +10,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { chainFromJson, clusterOptionsFromJson } from '../cluster-znodes.ts'
-import { writeFileAtomically } from '../storage/atomic-file.ts'
+import { writeFileAtomically, writeJsonAtomically } from '../storage/atomic-file.ts'
+import { syncDirectory } from '../storage/wal/segments.ts'
 
 const OPTIONS = 'cluster.json'
 const CONFIGURATIONS = 'configurations'
@@ -77,8 +78,9 @@ export class ClusterMemory {
   learn(config: ChainConfig): void {
     const { chain, epoch } = config
     if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
-    mkdirSync(join(this.#directory, CONFIGURATIONS), { recursive: true })
-    writeFileAtomically(join(this.#directory, CONFIGURATIONS, `${chain}.json`), `${JSON.stringify(config)}\n`)
+    const directory = join(this.#directory, CONFIGURATIONS)
+    if (mkdirSync(directory, { recursive: true }) !== undefined) syncDirectory(this.#directory)
+    writeJsonAtomically(join(directory, `${chain}.json`), config)
     this.#chains.set(chain, config)
   }
 }

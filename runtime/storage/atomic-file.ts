@@ -13,6 +13,28 @@ export function writeFileAtomically(path: string, content: string): void {
   syncDirectory(dirname(path))
 }
 
+/** A disk writes a sector whole or not at all. PostgreSQL's control file relies on that, too. */
+const SECTOR_BYTES = 512
+
+/**
+ * Replaces a file of JSON with the guarantee of `writeFileAtomically`. A short text is padded with spaces to
+ * one sector, and later ones overwrite it in place. That takes one quick sync instead of two slow ones.
+ */
+export function writeJsonAtomically(path: string, content: unknown): void {
+  const json = JSON.stringify(content)
+  const room = SECTOR_BYTES - 1 - Buffer.byteLength(json)
+  const text = `${json}${' '.repeat(Math.max(0, room))}\n`
+  if (room < 0 || fs.statSync(path, { throwIfNoEntry: false })?.size !== SECTOR_BYTES)
+    return writeFileAtomically(path, text)
+  const fd = fs.openSync(path, 'r+')
+  try {
+    fs.writeFileSync(fd, text)
+    fs.fdatasyncSync(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
 /**
  * Creates a file with its content at once. No reader ever sees it half-written. @returns false if it exists.
  */
