@@ -40,6 +40,9 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
   const waits = slots.question !== null && nowMs - slots.question.askedAt < limits.retryMs
   if ((slots.question?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
+  // One page of keys goes down the chain at a time, so the copy slows down when clients keep the servers
+  // busy. Pages of mere changes do not wait: the source may commit them faster than that.
+  if (slots.question?.broughtKeys === true && log.isDirty(STATE_KEY)) return
   const { swept, copy } = newestState(replica)
   if (swept !== lastMoveOf(config)) return
   // Once all is here, ask only now and then whether the source has gone on to another epoch.
@@ -47,7 +50,7 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   // A repeated question keeps its number. Otherwise no answer would count on a link that is slower than this.
   const { id: last = 0, isOpen = false } = slots.question ?? {}
   const id = isOpen ? last : last + 1
-  slots.question = { id, askedAt: nowMs, isOpen: true }
+  slots.question = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
   const { upTo = null, after = null, hasAll = false } = copy ?? {}
   out.tellChain?.(move.from, 'head', {
     type: 'slots-request',
@@ -70,9 +73,10 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   const move = config?.moving
   if (page.askedIn !== config?.epoch) return
   if (slots.question?.id !== page.question || !slots.question.isOpen || move?.to !== replica.chain) return
-  slots.question = { ...slots.question, isOpen: false }
-  if (!isHead(replica) || !replica.serving) return
   const state = newestState(replica)
+  const broughtKeys = page.after !== (state.copy?.after ?? null)
+  slots.question = { ...slots.question, isOpen: false, broughtKeys }
+  if (!isHead(replica) || !replica.serving) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
     return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
@@ -104,9 +108,9 @@ function newKeys(replica: Replica, { items }: SlotsPage): number {
 
 /** Appends keys with the versions that they have, and the record that says how far the chain is. */
 function writeState(replica: Replica, state: SlotState, items: readonly MovedItem[], out: Outbox): void {
-  const record = { key: STATE_KEY, value: recordToBytes(state), expiresAtWallMs: asMillis(0) }
   const version = asSeq(replica.log.last + 1 + state.shift)
-  appendCopies(replica, [...items, { ...record, version }], state.shift, out)
+  const record = { key: STATE_KEY, value: recordToBytes(state), version, expiresAtWallMs: asMillis(0) }
+  appendCopies(replica, [...items, record], state.shift, out)
 }
 
 function appendCopies(replica: Replica, items: readonly MovedItem[], shift: number, out: Outbox): void {
@@ -151,8 +155,10 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   const own = log.last + 1 + newestShift(replica)
   const gone = found.filter(({ key }) => isForeign(key))
   const deletes = gone.map(({ key, version }) => ({
-    ...{ key, value: null, expiresAtWallMs: asMillis(0) },
+    key,
+    value: null,
     version: asSeq(Math.max(version, own)),
+    expiresAtWallMs: asMillis(0),
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
   slots.sweep = { ended, upTo: found.at(-1)?.key ?? null, isOver: found.length === 0, last: log.last }

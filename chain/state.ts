@@ -190,7 +190,13 @@ interface SlotWork {
   /** The other chain of this move needs none of the entries up to this seq. */
   copied: { readonly move: number; readonly upTo: Seq } | null
   /** The newest question to the source in this epoch, and whether it waits for its answer. */
-  question: { readonly id: number; readonly askedAt: Millis; readonly isOpen: boolean } | null
+  question: {
+    readonly id: number
+    readonly askedAt: Millis
+    readonly isOpen: boolean
+    /** Whether its answer led further through the keys, and did not only bring changes. */
+    readonly broughtKeys: boolean
+  } | null
   /** The search for keys of other chains after this move: the last key that was looked at. */
   sweep: {
     readonly ended: number
@@ -349,7 +355,9 @@ export function createReplica(options: ReplicaOptions): Replica {
     barrierNext: false,
     barriers: new Map(),
     sessionHeard: new Map(),
-    sessionsScannedAt: asMillis(0),
+    // It must not begin as a small integer. Its first fraction, a minute later, would change the layout of
+    // every replica, and Node.js would compile the whole core again while clients wait.
+    sessionsScannedAt: asMillis(0.5),
     lastReport: null,
     reportState: 'member',
     suspects: null,

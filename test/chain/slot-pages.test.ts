@@ -50,6 +50,11 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   configure(1, { moving: MOVE })
   return {
     ...{ replica, told, sent, replies, turn, configure },
+    /** A turn whose entries do not reach the disk. */
+    withoutDisk(event: ReplicaEvent) {
+      step(replica, event, out)
+      step(replica, { type: 'flush' }, out)
+    },
     hear(other: { told: ChainMessage[] }) {
       for (const message of other.told.splice(0)) turn({ type: 'message', from: self, message })
     },
@@ -80,6 +85,21 @@ test('the copying ends although more is written between two pages than a chain k
   }
   expect(target.replica.slots.kept).not.toBeNull()
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
+})
+
+test('a head asks for more keys when the last ones have committed, and for more changes at once', () => {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const questionsAfterPage = () => {
+    source.hear(target)
+    for (const message of source.told.splice(0)) target.withoutDisk({ type: 'message', from: self, message })
+    return target.told.length
+  }
+  source.increment(1)
+  expect(questionsAfterPage()).toBe(0)
+  target.turn({ type: 'tick' })
+  expect(target.told).toHaveLength(1)
+  source.increment(3000) // more than one page holds
+  expect(questionsAfterPage()).toBe(1)
 })
 
 test('what a head keeps for a chain that has stopped asking has a bound, and ends with the move', () => {
