@@ -44,7 +44,16 @@ x-coordinator: &coordinator
 
 x-server: &server
   <<: *process
-  entrypoint: [node, --max-semi-space-size=32, dist/cli/main.js, server, --port=7001, --http-port=8001, --data=/data]
+  entrypoint:
+    - node
+    - --max-semi-space-size=8
+    - --no-allocation-site-pretenuring
+    - --no-parallel-scavenge
+    - dist/cli/main.js
+    - server
+    - --port=7001
+    - --http-port=8001
+    - --data=/data
   healthcheck:
     test: >-
       node -e 'fetch("http://" + os.hostname() + ":8001/readyz").then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))'

@@ -100,7 +100,7 @@ spec:
       containers:
         - name: server
           image: catenary
-          command: [node, --max-semi-space-size=32, dist/cli/main.js, server]
+          command: [node, --max-semi-space-size=8, --no-allocation-site-pretenuring, --no-parallel-scavenge, dist/cli/main.js, server]
           args:
             - --config=/config/server.json
             - --id=$(POD_NAME)
