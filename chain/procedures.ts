@@ -52,7 +52,7 @@ export function answerCall(
   const { store, wallMs, limits } = on
   const { writes, reply } = on.procedures(call, {
     newest: (key) => store.get(key),
-    newestFrom: (options) => store.scan({ ...options, bytesMax: limits.pageBytesMax }),
+    newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq: at,
     wallMs,
   })

@@ -64,7 +64,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     if (values === null) return out.reply(request, tooLarge(replica))
     const result = { type: 'values', values, committed: true, at } as const
     const delegation = holder === undefined ? null : delegate(replica, command, holder)
-    return out.reply(request, delegation === null ? result : { ...result, delegation })
+    return out.reply(request, delegation === null ? result : { delegation, ...result })
   }
   if (command.type === 'call') return out.reply(request, answerCall(command, replica, at))
   const { prefix, after, limit } = command

@@ -44,5 +44,5 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return
   for (const read of takeConfirmed(replica, query))
-    if (out.isWanted?.(read.request) !== false) answerClean(replica, { ...read, isConfirmed: true }, out)
+    if (out.isWanted?.(read.request) !== false) answerClean(replica, { isConfirmed: true, ...read }, out)
 }

@@ -149,10 +149,10 @@ function addChanges(
 
 function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, MovedItem>): number {
   let bytes = 0
-  for (const [i, write] of entry.writes.entries()) {
-    if (!isWanted(write.key)) continue
-    items.set(write.key, { ...write, version: versionOfWrite(entry, i) })
-    bytes += ITEM_BYTES + write.key.length + (write.value?.length ?? 0)
+  for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
+    if (!isWanted(key)) continue
+    items.set(key, { key, value, version: versionOfWrite(entry, i), expiresAtWallMs })
+    bytes += ITEM_BYTES + key.length + (value?.length ?? 0)
   }
   return bytes
 }

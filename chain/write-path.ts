@@ -291,7 +291,7 @@ class HeadGround implements Ground, ProcedureState {
   }
 }
 
-const originOf = (
+export const originOf = (
   { session, requestNumber, answeredBelow }: RequestIdentity,
   result: WriteResult,
 ): Origin => ({ session, requestNumber, answeredBelow, result })

@@ -363,7 +363,7 @@ export class Client {
   #commandsOn(key: Bytes): KeyCommands {
     const own = toKey(key)
     return new KeyCommands(own, (requests, options) =>
-      this.#calls.runRequests([own], requests, { ...options, refusal: 'TOO_LARGE' }),
+      this.#calls.runRequests([own], requests, { refusal: 'TOO_LARGE', ...options }),
     )
   }
 
@@ -387,7 +387,7 @@ export class Client {
   async script(source: string, options: ScriptOptions): Promise<ScriptValue> {
     const { keys, args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
-    const all = { ...how, writes: true, refusal: 'SCRIPT_FAILED' } as const
+    const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
     const [reply] = await this.#calls.runRequests(keys.map(toKey), [request], all)
     return scriptValueOf(reply ?? new Uint8Array())
   }

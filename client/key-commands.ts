@@ -27,7 +27,7 @@ export class KeyCommands {
   }
 
   async read(command: KeyCommand, options: GetOptions): Promise<unknown> {
-    const [reply] = await this.#run([this.#requestOf(command)], { ...options, writes: false })
+    const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
     return this.#valueIn(reply, 'BAD_ARGUMENT')
   }
 
@@ -38,7 +38,7 @@ export class KeyCommands {
     refusal: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
     const requests = commands.map((command) => this.#requestOf(command))
-    const replies = await this.#run(requests, { ...options, writes: true })
+    const replies = await this.#run(requests, { writes: true, ...options })
     return this.#valueIn(replies.at(-1), refusal)
   }
 

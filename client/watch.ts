@@ -20,8 +20,8 @@ type ReadChange = ChangeRecord & { readonly field: string | null; readonly type:
 
 function readChange(record: ChangeRecord): ReadChange {
   const part = partIn(record.key)
-  if (part !== null) return { ...record, key: part.key, field: part.member, type: part.type }
-  return { ...record, field: null, type: typeOf(record.value) }
+  if (part !== null) return { field: part.member, type: part.type, ...record, key: part.key }
+  return { field: null, type: typeOf(record.value), ...record }
 }
 
 type ReadCollection = ReadChange & { readonly type: CollectionType }
@@ -297,8 +297,9 @@ class Feed {
       if (versioned === undefined) continue
       const { version: seq, value, expiresAtWallMs } = versioned
       const item: ReadChange = {
+        field: null,
+        type: typeOf(value),
         ...{ key, seq, epoch: NO_EPOCH, value, expiresAtWallMs },
-        ...{ field: null, type: typeOf(value) },
       }
       if (isCollection(item)) this.#collections.push(item)
       else plain.push(new Change(this.chain, item, true))

@@ -43,7 +43,7 @@ export function encodeMessage(
   const envelopes: Uint8Array[] = []
   for (let index = 0; index < count; index++) {
     const fragment = body.subarray(index * room, (index + 1) * room)
-    envelopes.push(encodeEnvelope({ ...head, index, count, bye: false, fragment }))
+    envelopes.push(encodeEnvelope({ index, count, bye: false, fragment, ...head }))
   }
   return envelopes
 }

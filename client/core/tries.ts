@@ -232,12 +232,12 @@ function messageOf(state: ClientState, request: Request, call: number): ClientMe
       type: 'changes',
       call,
       chain,
-      command: request.heedsMoves ? { ...command, heedsMoves: true } : command,
+      command: request.heedsMoves ? { heedsMoves: true, ...command } : command,
     }
   const options =
     consistency.type === 'strong' ? STRONG_READ : { consistency, atLeast: asSeq(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const
-  return wantsDelegation(state, operation) ? { ...read, delegate: true } : read
+  return wantsDelegation(state, operation) ? { delegate: true, ...read } : read
 }
 
 /**

@@ -68,15 +68,15 @@ export function serveLocally(
     case 'getChildren2':
       return readAndWatch(context, request)
     case 'multiRead':
-      return { ...readMulti(tree, request, identities), thenClose: false }
+      return { thenClose: false, ...readMulti(tree, request, identities) }
     case 'getACL':
-      return { ...readAcl(tree, request.path, identities), thenClose: false }
+      return { thenClose: false, ...readAcl(tree, request.path, identities) }
     case 'getAllChildrenNumber':
-      return { ...countDescendants(tree, request.path, identities), thenClose: false }
+      return { thenClose: false, ...countDescendants(tree, request.path, identities) }
     case 'getEphemerals':
-      return { ...ownEphemerals(tree, session, request.prefix), thenClose: false }
+      return { thenClose: false, ...ownEphemerals(tree, session, request.prefix) }
     case 'whoAmI':
-      return { ...whoAmI(identities), thenClose: false }
+      return { thenClose: false, ...whoAmI(identities) }
     case 'sasl':
       return failure(ZK_ERRORS.AuthFailed) // we lack it; an empty token makes clients ask for ever
     case 'auth':
@@ -88,7 +88,7 @@ export function serveLocally(
 
 function readAndWatch(context: LocalContext, request: ReadRequest): Answer {
   const { tree, watches, connection, identities } = context
-  const answer: Answer = { ...read(tree, request, identities), thenClose: false }
+  const answer: Answer = { thenClose: false, ...read(tree, request, identities) }
   if (!request.watch) return answer
   // Only `exists` watches a node that is not there.
   if (answer.err !== 0 && request.type !== 'exists') return answer

@@ -101,7 +101,7 @@ export class RequestQueue {
         this.#onConnect(event)
         break
       case 'request':
-        this.#onRequest(event.connection, { ...event, answer: null })
+        this.#onRequest(event.connection, { answer: null, ...event })
         break
       case 'refuse': {
         const answer = failure(event.err, event.thenClose)

@@ -307,12 +307,15 @@ const readMovedUpTo = (reader: FieldReader): MovedUpTo => ({
   hasAll: reader.flag(),
 })
 
-function writeMovedItem(to: FieldWriter, { version, ...write }: MovedItem): void {
-  writeWrite(to, write)
-  to.count(version)
+function writeMovedItem(to: FieldWriter, item: MovedItem): void {
+  writeWrite(to, item)
+  to.count(item.version)
 }
 
-const readMovedItem = (reader: FieldReader): MovedItem => ({ ...readWrite(reader), version: readSeq(reader) })
+function readMovedItem(reader: FieldReader): MovedItem {
+  const { key, value, expiresAtWallMs } = readWrite(reader)
+  return { key, value, version: readSeq(reader), expiresAtWallMs }
+}
 
 function writeItem(to: FieldWriter, item: { readonly key: Key } & Versioned): void {
   to.key(item.key)

@@ -18,7 +18,7 @@ export function readChangesCommand(reader: FieldReader, heedsMoves: boolean): Ch
   const prefix = reader.key()
   const after = reader.flag() ? readPosition(reader) : null
   const command = { type: 'changes', prefix, after, limit: reader.count(), waitMs: reader.millis() } as const
-  return heedsMoves ? { ...command, heedsMoves, lastMove: reader.count() } : command
+  return heedsMoves ? { heedsMoves, lastMove: reader.count(), ...command } : command
 }
 
 export function writeChangesResult(to: FieldWriter, { next, changes }: ChangesResult): void {

@@ -10,7 +10,7 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProcedureState, Procedures } from '../../chain/procedures.ts'
 import { failure } from '../../chain/refusals.ts'
 import { shareOf } from '../../chain/session-places.ts'
-import { openingOf } from '../../chain/write-path.ts'
+import { openingOf, originOf } from '../../chain/write-path.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, Versioned, WriteResult } from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
@@ -101,21 +101,21 @@ function appliedWrite(
       lapsed.add(key)
       return null
     },
-    newestFrom: (options) => store.scan({ ...options, bytesMax: limits.pageBytesMax }),
+    newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq: at.seq,
     wallMs,
   }
   const { writes, result } = evaluate(command, {
-    ...state,
     limits,
     keepsResult: identity !== null,
     call: (call) => procedures(call, state),
+    ...state,
   })
   for (const { key } of writes) lapsed.delete(key)
   const entry: Entry = {
     epoch: at.epoch,
     seq: at.seq,
-    origin: identity === null ? null : { ...identity, result },
+    origin: identity === null ? null : originOf(identity, result),
     // A command that finds an expired key deletes it, so that no replica shows it later.
     writes: withGraves(store, lapsed.size === 0 ? writes : [...writes, ...[...lapsed].map(tombstone)]),
     sessions: opens ? openingOf(owner) : null,

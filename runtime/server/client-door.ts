@@ -106,7 +106,7 @@ export class ClientDoor {
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
         const delegates = message.delegate === true && this.#mayDelegate(client, principal, command)
-        hosted.step(delegates ? { ...event, holder: { client, call } } : event)
+        hosted.step(delegates ? { holder: { client, call }, ...event } : event)
         return
       }
       case 'write': {

@@ -127,7 +127,7 @@ export class ProxyStore implements RedisStore {
     const destination = destinationOf(chain, command)
     const consistency = { type: 'strong' } as const
     const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
-    this.#submit((id) => ({ ...request, id, timeoutMs: TIMEOUT_MS }), done)
+    this.#submit((id) => ({ id, timeoutMs: TIMEOUT_MS, ...request }), done)
   }
 
   #writeElsewhere(chain: ChainId, command: WriteCommand, onEnd: WriteDone): void {
