@@ -4,8 +4,8 @@
  * A move is worth its cost only if the members then suit their chain better (`strainOf`). What one chain
  * gains there, the whole cluster gains: the sum over all servers of the squares of their members, bytes,
  * heads and tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never
- * go back while the chains keep their sizes. A head may need several turns of its chain. After each one the
- * best move is chosen anew, and it leads at least as far as the turns that were left.
+ * go back while the chains keep their sizes. A head may need several turns of its chain. After each turn the
+ * manager chooses the best move again. That move gains at least as much as the remaining turns would.
  */
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
@@ -48,7 +48,8 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
     const present = strainOf(view, load, config.chain, serversOf(config))
     const better = (servers: readonly ServerId[]) =>
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
-    const candidates = [...replacements(view, state, load, config, better), ...turns(view, config, better)]
+    const candidates = replacements(view, state, load, config, better)
+    if (!state.turnBackoffs.has(config.chain)) candidates.push(...turns(view, config, better))
     load.add(config)
     for (const candidate of candidates)
       if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
@@ -96,6 +97,10 @@ function turns(view: ManagerView, config: ChainConfig, better: Better): Candidat
     return isBetter ? [{ chain: config.chain, head, rank: [...gain, steps] }] : []
   })
 }
+
+/** Says why a chain waits before it tries to turn again. */
+export const turnBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
+  `${chain} did not turn in time; each try stops its writes, so the next one comes ${limits.turnBackoffMs / 1000} s after that`
 
 /** Says why a chain cannot turn; null: it can. */
 export function whyHeadStays({ servers }: ManagerView, { chain, members }: ChainConfig): string | null {

@@ -224,8 +224,11 @@ function demoteSuspect(chain: ChainCase): Change | null {
 
 /** Adds a newcomer, always at the tail, and one at a time. */
 function addJoiner(chain: ChainCase): Change | null {
-  const { config, load } = chain
+  const { config, load, state, view } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
+  // A released member can join again in a moment, with its data. A spare would have to copy all of it.
+  const released = config.members.find(({ server }) => server === state.releases.get(config.chain))
+  if (released?.leaving && isLive(view, released)) return null
   const search = searchOf(chain)
   const wanted = wantedOf(chain)
   const missing = wanted - search.staying.length

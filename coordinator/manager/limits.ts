@@ -20,8 +20,10 @@ export interface PlannerLimits {
   readonly rejoinBackoffMs: number
   /** A server that was demoted from a chain does not rejoin it before this has passed. */
   readonly demotedBackoffMs: number
-  /** A head that has not yielded in this time is asked anew. Each time, writes wait for up to a second. */
+  /** A chain that has not turned this long after its head was asked to yield keeps that head. */
   readonly yieldMs: number
+  /** After such a failure the chain does not try again for this long, because each try stops its writes. */
+  readonly turnBackoffMs: number
   /** At most this many chains fill one server at a time: a restart must not become a repair storm. */
   readonly joinsPerServerMax: number
   /**
@@ -40,6 +42,7 @@ export const PLANNER_LIMITS: PlannerLimits = {
   rejoinBackoffMs: 5_000,
   demotedBackoffMs: 60_000,
   yieldMs: 5_000,
+  turnBackoffMs: 30_000,
   joinsPerServerMax: 8,
   lingerMs: 10_000,
 }

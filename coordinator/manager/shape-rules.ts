@@ -8,7 +8,7 @@ import {
   turned,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isBalancing, whyHeadStays } from './balance.ts'
+import { isBalancing, turnBackoffNote, whyHeadStays } from './balance.ts'
 import {
   type ChainCase,
   type Change,
@@ -50,21 +50,22 @@ export function takesPlace(chain: ChainCase, joiner: Joiner): boolean {
  * It waits for a move of slots, in which the head appends entries for the other chain.
  */
 export function moveHead(chain: ChainCase): Change | null {
-  const { config, view } = chain
+  const { config, state, view } = chain
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
   const refusal =
     headOf(config)?.server === next
       ? `${next} is the head of ${config.chain}`
       : whyNotHead(view, config, next)
-  if (refusal === null) return { step: 'yield', reason: `${next} is to be the head of ${config.chain}` }
-  chain.endMove(refusal)
+  if (refusal !== null) chain.endMove(refusal)
+  else if (state.turnBackoffs.has(config.chain)) chain.wait(turnBackoffNote(config.chain, state))
+  else return { step: 'yield', reason: `${next} is to be the head of ${config.chain}` }
   return null
 }
 
 /**
  * Makes the head the tail once it has yielded. All members must have heard that it yields, so that none of
- * them skips from one order to another that is two turns away. Every other change ends the yielding, too.
+ * them misses a turn and sees two turns at once. Every other change ends the yielding, too.
  */
 export function turnChain(chain: ChainCase): Change | null {
   const { config, state, view } = chain
@@ -75,11 +76,11 @@ export function turnChain(chain: ChainCase): Change | null {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'turn', members: turned(config.members), reason }
   }
-  if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs)
-    return {
-      step: 'stay',
-      reason: `${head.server} stays the head of ${config.chain}: it did not yield in time`,
-    }
+  if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs) {
+    state.turnBackoffs.set(config.chain, view.nowMs + state.limits.turnBackoffMs)
+    const why = haveHeard ? 'it did not yield in time' : 'not all members have reported in time'
+    return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
+  }
   chain.wait(`${config.chain} turns when ${head.server} has ended its writes, and all members have reported`)
   return null
 }

@@ -166,6 +166,8 @@ export interface PlannerState {
   readonly releases: Map<ChainId, ServerId>
   /** Since when each chain has had a head that is to yield. */
   readonly yieldingSinceMs: Map<ChainId, number>
+  /** Until when each chain that has failed to turn does not try again. */
+  readonly turnBackoffs: Map<ChainId, number>
 }
 
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
@@ -178,6 +180,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   demotions: new Map(),
   releases: new Map(),
   yieldingSinceMs: new Map(),
+  turnBackoffs: new Map(),
 })
 
 export const isDraining = (view: ManagerView, server: ServerId) =>

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { asChainId } from '../../../protocol/ids.ts'
 import { C0, config, next, report, server, three, view } from './sketch.ts'
 
 describe('more or fewer members', () => {
@@ -69,15 +70,40 @@ describe('moving a head', () => {
     expect(next({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
+  test('a chain that has failed to turn waits before it tries again, for an order and for balance', () => {
+    const state = newPlannerState()
+    next({ ...order, chain }, state)
+    expect(next({ ...order, chain, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
+    const calm = { servers: three, chain: config(11, 'n1 n2 n3'), nowMs: 134_000 }
+    expect(next({ ...calm, head: 'n3' }, state)).toMatch(/^nothing: c0 did not turn in time/)
+
+    // n1 is the head of both chains. c1 has one member, so only c0 can turn.
+    const balance = (nowMs: number) => {
+      const tree = view({ ...calm, nowMs, chainCount: 2 })
+      const c1 = asChainId('c1')
+      const single = { config: { ...config(1, 'n1'), chain: c1, slots: [] }, dataVersion: 0 }
+      const chains = new Map(tree.chains).set(c1, { ...single, reports: [], reset: null })
+      const options = { ...tree.options, chainReplicas: { [c1]: 1 } }
+      return plan({ ...tree, options, chains, orders: { ...tree.orders, balance: true } }, state)
+    }
+    const waiting = [{ chain: C0, reason: expect.stringContaining('did not turn in time') }]
+    expect(balance(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })
+    expect(balance(135_000).proposals).toMatchObject([{ chain: C0, step: 'yield' }])
+    expect(next({ ...calm, head: 'n3', nowMs: 135_000 }, state)).toBe('yield: n1 n2 n3 yielding')
+  })
+
   test('any other change ends the yielding', () => {
     expect(next({ ...order, servers: three.slice(0, 2), chain, reports })).toBe('drop-gone: n1 n2')
   })
 
-  test('an overtaken head leaves, and joins again at once', () => {
+  test('an overtaken head leaves, and joins again at once, also if there is a spare', () => {
     const state = newPlannerState()
+    const holds = { c0: { epoch: 10, last: 8 } }
+    const servers = [server('n0'), server('n1', { holds }), ...three.slice(1)]
     const step = (members: string, ...said: typeof reports) =>
-      next({ servers: three, chain: config(11, members), reports: said }, state)
+      next({ servers, chain: config(11, members), reports: said }, state)
     expect(step('n2 n3 n1', report('n1', 11, 'failed'))).toBe('leave: n2 n3 n1-')
+    expect(step('n2 n3 n1-')).toBe('nothing: ')
     expect(step('n2 n3 n1-', report('n1', 11, 'left'))).toBe('drop-left: n2 n3')
     expect(step('n2 n3')).toBe('join: n2 n3 +n1')
   })
