@@ -119,7 +119,10 @@ export class Membership {
     )
   }
 
-  /** Compares with what was asked for, because the coordinators may grant another timeout. */
+  /**
+   * Moves to a new session if the wanted timeout has changed. It compares that with the timeout that the
+   * session has asked for, because the coordinators may have granted another one.
+   */
   #followTimeout(life: Life): void {
     if (!life.registered || life.change !== null || life.askedMs === this.#ownTree.wantedMs) return
     const change = changeSession(life, {

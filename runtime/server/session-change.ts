@@ -43,9 +43,14 @@ export async function changeSession(old: Life, owner: Owner): Promise<void> {
   await takeRegistration(owner.continueOn(found, old), old.client, owner)
 }
 
-/** Repeats the transaction until its outcome is known. It does no harm if it has been committed before. */
+/**
+ * Repeats the transaction until its outcome is known. It does no harm if it has been committed before.
+ * Meanwhile the server neither watches nor reports, although it seems alive. So the life ends if the
+ * coordinators refuse the transaction for a session timeout. The next life begins with the new timeout.
+ */
 async function takeRegistration(life: Life, previous: CoordinatorClient, owner: Owner): Promise<void> {
   const [lifeZnode, name] = [lifePath(owner.server.id, life.incarnation), serverPath(owner.server.id)]
+  let refusedAtMs: number | null = null
   while (owner.isCurrent(life)) {
     try {
       // A renewal or a report that the old session has sent must not overwrite those of the new one.
@@ -65,7 +70,13 @@ async function takeRegistration(life: Life, previous: CoordinatorClient, owner: 
     } catch (error) {
       if (!owner.isCurrent(life)) return
       if (codeOf(error) === 'NO_NODE') return owner.giveUp(life, 'the registration ended before it had moved')
-      if (!isGone(error)) owner.onRefused(life, error)
+      if (!isGone(error)) {
+        owner.onRefused(life, error)
+        const nowMs = owner.server.clock.nowMs()
+        refusedAtMs ??= nowMs
+        if (nowMs - refusedAtMs >= life.client.session.timeoutMs)
+          return owner.giveUp(life, `the coordinators refuse to move the registration (${codeOf(error)})`)
+      }
       await pause(owner, AGAIN_MS)
     }
   }

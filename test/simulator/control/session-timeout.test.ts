@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
-import { chainPath, registrationFromJson, reportPath, serverPath } from '../../../runtime/cluster-znodes.ts'
+import {
+  chainPath,
+  PATHS,
+  registrationFromJson,
+  reportPath,
+  serverPath,
+} from '../../../runtime/cluster-znodes.ts'
 import { changeCluster } from '../../../runtime/manager/cluster-znode.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { ControlWorld } from './control-world.ts'
@@ -94,6 +100,22 @@ test('an incarnation that was dropped does not come back with the new session', 
   expect(registered('n1')?.incarnation).toBe(first + 1)
   await world.must('n1 is back', () => world.chain() === 'n2 n3 n1')
   expect(world.bugs).toEqual([])
+})
+
+test('a server whose move is refused for good ends its life once, and registers when it may', async () => {
+  const { world, n1, operator, set, registered } = await running()
+  const allow = (perms: number) =>
+    operator.ask((client) => client.setAcl(PATHS.servers, [{ perms, id: { scheme: 'world', id: 'anyone' } }]))
+  const [ALL_BUT_CREATE, ALL] = [27, 31]
+  await allow(ALL_BUT_CREATE)
+  await set(3_000)
+  await world.seconds(2)
+  expect([n1.lostSessions, registered('n1')?.sessionTimeoutMs]).toEqual([0, OLD_MS])
+  await world.seconds(20)
+  expect([n1.lostSessions, registered('n1')]).toEqual([1, null])
+  await allow(ALL)
+  await world.must('n1 has a lease', () => n1.hasLease)
+  expect([n1.lostSessions, registered('n1')?.sessionTimeoutMs, world.bugs]).toEqual([1, 3_000, []])
 })
 
 test('a move that arrives late does not replace the next incarnation', async () => {
