@@ -6,7 +6,7 @@ import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import { abandonChanges } from './changes.ts'
 import { recommit } from './commit.ts'
 import { recallAll } from './delegations.ts'
-import type { Outbox } from './events.ts'
+import type { ClientRequest, Outbox } from './events.ts'
 import { relinkUpstream } from './link-upstream.ts'
 import { releaseParked, takeEarly } from './parked.ts'
 import { abandonReads, forgetQuestion } from './read-path.ts'
@@ -31,6 +31,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is no newer than ours
   const wasHead = isHead(replica)
   const isAhead = replica.isOvertaken || (yields(replica) && replica.log.dirtyCount > 0)
+  if (yields(replica)) replica.leavingSince = null // a leave that follows gets its own full time
   const before = replica.config
   replica.config = config
   replica.reportState = 'member'
@@ -69,7 +70,12 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
     abandonReads(replica, 'is leaving the chain', out)
     recallAll(replica, out)
   }
-  for (const asked of early)
+  takeUp(replica, early, out)
+}
+
+/** Handles parked requests as if they arrived now. */
+export function takeUp(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
+  for (const asked of requests)
     if ('options' in asked) onRead(replica, asked, out)
     else onWrite(replica, asked, out)
 }

@@ -95,7 +95,8 @@ export type ReplicaEvent =
 
 type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
 export type ClientRead = Asked<'read'>
-export type ClientRequest = ClientRead | Asked<'write'>
+export type ClientWrite = Asked<'write'>
+export type ClientRequest = ClientRead | ClientWrite
 
 /** A record of the write-ahead log. The order counts. */
 export type LogRecord =

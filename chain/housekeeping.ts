@@ -1,11 +1,12 @@
 /** Everything that time alone causes: retries, heartbeats, suspicion, expiry, lapsed sessions. */
 import { asMillis, type SessionId } from '../protocol/ids.ts'
 import { giveUpChanges } from './changes.ts'
+import { takeUp } from './configuration.ts'
 import type { Outbox } from './events.ts'
 import { deadKeys } from './graves.ts'
 import { endsItsWork } from './leaving.ts'
 import { advance, relinkUpstream, requestLink } from './link-upstream.ts'
-import { giveUpParked, releaseParked } from './parked.ts'
+import { giveUpParked, takeEarly } from './parked.ts'
 import { repeatQuestion } from './read-path.ts'
 import { sessionIdleMsOf } from './session-places.ts'
 import { ownKeys } from './slot-owner.ts'
@@ -27,11 +28,16 @@ export function onTick(replica: Replica, out: Outbox): void {
   giveUpChanges(replica, out)
   forgetUnread(replica)
   suspectNeighbours(replica)
-  giveUpParked(replica, out)
-  if (yields(replica) && !endsItsWork(replica)) releaseParked(replica, out) // their clients try again here
+  tendParked(replica, out)
   sendSlotsQuery(replica, out)
   if (!endsItsWork(replica)) sweepSlots(replica, out)
   if (isHead(replica) && replica.serving) lapse(replica, out)
+}
+
+/** Ends the wait of parked requests. A head that has yielded in vain carries out the writes that it held. */
+export function tendParked(replica: Replica, out: Outbox): void {
+  if (yields(replica) && !endsItsWork(replica)) takeUp(replica, takeEarly(replica), out)
+  giveUpParked(replica, out)
 }
 
 /** Whether nothing here waits for a retry or a timeout. Ticks may be rare then, unless a key expires. */

@@ -20,8 +20,8 @@ export const endsItsWork = ({ leavingSince, nowMs, limits }: Replica): boolean =
   leavingSince !== null && nowMs - leavingSince < limits.retryMs * 4
 
 /**
- * Reports that this head has yielded, or that this replica, which is leaving, no longer answers reads.
- * Clients that answer some by themselves do so on its behalf, and must stop before.
+ * Reports that this head has yielded, or that this leaving replica no longer answers reads. A client with a
+ * delegation answers reads on behalf of the replica, so `left` waits until all delegations have ended.
  */
 export function reportLeft(replica: Replica): void {
   const { leavingSince, delegations, waiters, log } = replica

@@ -8,7 +8,7 @@ export function park(replica: Replica, request: RequestId, answer: Failure): voi
   replica.parked.push({ request, since: replica.nowMs, answer })
 }
 
-/** Keeps a request that came before the configuration by which this replica serves it. */
+/** Keeps a whole request, because this replica may serve it soon. */
 export function parkEarly(replica: Replica, again: ClientRequest, answer: Failure): void {
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }

@@ -157,7 +157,7 @@ export interface ParkedRequest {
   readonly since: Millis
   /** Sends the client to whoever the next configuration names. Nothing has happened here. */
   readonly answer: Failure
-  /** Set if the next configuration is expected to let this replica serve the request. */
+  /** Set if this replica may serve the request later: in the next epoch, or when it has yielded in vain. */
   readonly again?: ClientRequest
   /** Set if this replica may still answer this read, once `query` has been answered (`slot-reads.ts`). */
   readonly read?: ClientRead

@@ -10,40 +10,31 @@ import { OPERATORS } from '../protocol/access.ts'
 import type { RequestIdentity } from '../protocol/client-messages.ts'
 import type { Call, Failure, Versioned, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { type Entry, type Origin, resultBytes, type SessionChange, type Write } from '../protocol/entry.ts'
-import { asSeq, type Key, type Millis, type RequestId, type Seq, type SessionId } from '../protocol/ids.ts'
+import { asSeq, type Key, type Millis, type Seq, type SessionId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { SessionResults, StoredItem } from './clean-store.ts'
 import { takeEntry } from './commit.ts'
 import { evaluate, type Ground } from './evaluate.ts'
-import type { Outbox } from './events.ts'
+import type { ClientWrite, Outbox } from './events.ts'
 import { gravesFor } from './graves.ts'
 import { endsItsWork } from './leaving.ts'
 import type { ChainLimits } from './limits.ts'
 import { newestPage, versionedOf } from './newest-page.ts'
-import { park } from './parked.ts'
+import { park, parkEarly } from './parked.ts'
 import type { ProcedureOutcome, ProcedureState } from './procedures.ts'
 import { failure, refuseWriteFields } from './refusals.ts'
 import { shareOf } from './session-places.ts'
 import { refusedForSlots } from './slot-owner.ts'
-import { isHead, type Replica, type Waiter } from './state.ts'
+import { isHead, type Replica, type Waiter, yields } from './state.ts'
 import { newestShift } from './version-clock.ts'
 
-export function onWrite(
-  replica: Replica,
-  write: {
-    readonly request: RequestId
-    readonly owner: string
-    readonly identity: RequestIdentity | null
-    readonly command: WriteCommand
-  },
-  out: Outbox,
-): void {
+export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void {
   const { command, owner } = write
   const refusal = refuseWrite(replica, command) ?? refuseSession(replica, command, owner)
   if (refusal !== null) return out.reply(write.request, refusal)
   if (write.identity !== null && answerRetry(replica, write.identity, write, out)) return
   if (refusedForSlots(replica, write, out)) return
-  if (endsItsWork(replica)) return holdBack(replica, write.request)
+  if (holdsWritesBack(replica)) return holdBack(replica, write)
   const seq = asSeq(replica.log.last + 1)
   const ground = new HeadGround(replica, seq, write.identity !== null)
   const outcome = evaluate(command, ground)
@@ -57,9 +48,15 @@ export function onWrite(
   replica.counters.writes++
 }
 
-function holdBack(replica: Replica, request: RequestId): void {
+/** A new write must not overtake those that a yielding head has held back and takes up at its next tick. */
+const holdsWritesBack = (replica: Replica): boolean =>
+  endsItsWork(replica) || (replica.parked.length > 0 && yields(replica))
+
+/** A head that yields keeps the whole request, because it may remain the head. */
+function holdBack(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
-  park(replica, request, failure('NOT_HEAD', message))
+  if (yields(replica)) parkEarly(replica, write, failure('NOT_HEAD', message))
+  else park(replica, write.request, failure('NOT_HEAD', message))
 }
 
 export const openingOf = (owner: string): SessionChange =>
@@ -139,19 +136,15 @@ function refuseSession(
  * Exactly once (trap 13): if the request's entry has committed, the request gets the first result again; if
  * the entry is dirty, the request waits for it. @returns false for a new request.
  */
-function answerRetry(
-  replica: Replica,
-  identity: RequestIdentity,
-  { request, owner }: { readonly request: RequestId; readonly owner: string },
-  out: Outbox,
-): boolean {
+function answerRetry(replica: Replica, identity: RequestIdentity, write: ClientWrite, out: Outbox): boolean {
+  const { request, owner } = write
   const { session, requestNumber } = identity
   const results = replica.store.results(session)
   const isHis = (results?.owner ?? replica.log.openerOf(session)) === owner
   if (replica.log.lapsesSession(session) || !isHis) {
     // All cases get the same answer, so that nobody learns which sessions others have.
     const message = `client session ${session} is unknown to ${replica.chain}: it lapsed after being idle, or never was yours`
-    answerBehindEntry(replica, request, failure('SESSION_LAPSED', message), out)
+    answerBehindEntry(replica, write, failure('SESSION_LAPSED', message), out)
     return true
   }
   replica.sessionHeard.set(session, replica.nowMs)
@@ -236,10 +229,10 @@ function addWaiter(replica: Replica, seq: Seq, waiter: Waiter): void {
  * Answers a refusal only after an entry has committed: a deposed head does not know the sessions opened
  * since.
  */
-function answerBehindEntry(replica: Replica, request: RequestId, answer: Failure, out: Outbox): void {
-  if (endsItsWork(replica)) return holdBack(replica, request)
+function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: Outbox): void {
+  if (holdsWritesBack(replica)) return holdBack(replica, write)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
-  addWaiter(replica, replica.log.last, { request, result: answer })
+  addWaiter(replica, replica.log.last, { request: write.request, result: answer })
 }
 
 /** Newest version of a key, dirty or not. Null where absent or deleted. */

@@ -2,7 +2,7 @@
 import { noChangefeed } from '../../chain/changes.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { lapse, repairUpstream } from '../../chain/housekeeping.ts'
+import { lapse, repairUpstream, tendParked } from '../../chain/housekeeping.ts'
 import { advance, onAppend, onLinkAccept, onSnapshotPage } from '../../chain/link-upstream.ts'
 import { onStoreFlushed } from '../../chain/snapshot-incoming.ts'
 import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
@@ -177,6 +177,7 @@ function onTick(star: PrimaryBackup, out: Outbox): void {
   const { replica } = star
   repairUpstream(replica, out)
   giveUpBehindReads(replica, out)
+  tendParked(replica, out)
   repeatRound(star)
   const { upstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
