@@ -8,6 +8,7 @@ import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
 import { isReserved } from '../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { rangesHave, rangesHaveAll } from '../protocol/slots.ts'
+import type { StoredItem } from './clean-store.ts'
 import type { Outbox } from './events.ts'
 import {
   GIVEN_KEY,
@@ -26,10 +27,10 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
 /** While this much waits for its commit, the head asks for no more: clients' writes need the room, too. */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
-/** Stored keys that one tick looks at in search of keys of other chains. */
-const SWEPT_PER_TICK = 4096
-/** Fewer are looked at while clients write, because their requests wait behind the deletions. */
-const SWEPT_WHILE_BUSY = 512
+/** Stored keys that one step looks at in search of keys of other chains. Clients wait behind the deletions. */
+const SWEPT_AT_ONCE = 512
+/** While no client writes, a step that finds nothing looks this many times. */
+const IDLE_SEARCHES = 8
 
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
 
@@ -120,7 +121,7 @@ function appendCopies(replica: Replica, items: readonly MovedItem[], shift: numb
 }
 
 /**
- * Ends a move at the head, some keys in each tick: deletes what belongs to another chain now, or was copied
+ * Ends a move at the head, some keys in each step: deletes what belongs to another chain now, or was copied
  * in vain. A chain that has taken slots over has nothing to delete.
  */
 export function sweepSlots(replica: Replica, out: Outbox): void {
@@ -134,26 +135,20 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   const state = newestState(replica)
   const ended = lastMoveOf(config)
   if (state.swept === ended) return
-  const sweep = slots.sweep?.ended === ended ? slots.sweep : { ended, upTo: null, isOver: false, last: null }
+  const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
   const { copy } = state
   const isTaken = copy?.move === ended && rangesHaveAll(config.slots, copy.slots)
   if (isTaken || sweep.isOver) {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
   }
-  const found = replica.store.scan({
-    prefix: asKey(''),
-    after: sweep.upTo,
-    limit: log.last === sweep.last ? SWEPT_PER_TICK : SWEPT_WHILE_BUSY,
-    bytesMax: replica.limits.pageBytesMax,
-  })
   // The map alone decides. What this chain has given up is still the only copy until the map says more.
-  const isForeign = (key: Key) => {
+  const isForeign = ({ key }: StoredItem) => {
     const slot = slotOfStored(key)
     return slot !== null && !rangesHave(config.slots, slot)
   }
+  const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last ? IDLE_SEARCHES : 1, isForeign)
   const own = log.last + 1 + newestShift(replica)
-  const gone = found.filter(({ key }) => isForeign(key))
   const deletes = gone.map(({ key, version }) => ({
     key,
     value: null,
@@ -161,7 +156,33 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     expiresAtWallMs: asMillis(0),
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
-  slots.sweep = { ended, upTo: found.at(-1)?.key ?? null, isOver: found.length === 0, last: log.last }
+  slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
+}
+
+/** Returns the first keys to delete, and the last key that was looked at; null: the store has no more. */
+function search(
+  replica: Replica,
+  after: Key | null,
+  times: number,
+  isForeign: (item: StoredItem) => boolean,
+) {
+  const bytesMax = replica.limits.pageBytesMax
+  for (let [upTo, left] = [after, times - 1]; ; left--) {
+    const found = replica.store.scan({ prefix: asKey(''), after: upTo, limit: SWEPT_AT_ONCE, bytesMax })
+    const gone = found.filter(isForeign)
+    upTo = found.at(-1)?.key ?? null
+    if (gone.length > 0 || upTo === null || left === 0) return { gone, upTo }
+  }
+}
+
+/**
+ * Makes the next step without waiting for a tick, if the last one has committed and no client has written
+ * since. Larger steps would hold up the server's other chains. Called when a turn ends.
+ */
+export function sweepWhileIdle(replica: Replica, out: Outbox): void {
+  const { slots, log } = replica
+  if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
+    sweepSlots(replica, out)
 }
 
 /**

@@ -204,6 +204,8 @@ interface SlotWork {
     readonly isOver: boolean
     /** The end of the log after the last step. If the log has grown since, clients write. */
     readonly last: Seq
+    /** Whether the last step has appended deletions. */
+    readonly hasDeleted: boolean
   } | null
   /** The move of which this replica holds its whole part, and whether its disk has that. */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null

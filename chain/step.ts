@@ -35,7 +35,7 @@ import { onRead } from './read-request.ts'
 import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten } from './slot-reads.ts'
 import { keepSlots, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
-import { askForSlots, onSlotsPage } from './slot-target.ts'
+import { askForSlots, onSlotsPage, sweepWhileIdle } from './slot-target.ts'
 import { onStoreFlushed } from './snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './snapshot-outgoing.ts'
 import { isJoiner, type Replica, selfMember } from './state.ts'
@@ -222,6 +222,7 @@ export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): voi
 function flush(replica: Replica, out: Outbox): void {
   releaseBehindReads(replica, out)
   releaseChanges(replica, out)
+  sweepWhileIdle(replica, out)
   pumpDownstream(replica, out)
   passBarriers(replica, out)
   pumpSnapshot(replica, out)

@@ -149,6 +149,22 @@ function copied(limits: Partial<ChainLimits> = {}) {
   return { source, target, talk }
 }
 
+test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
+  const { replica, turn, configure, increment } = headOf(MOVE.from)
+  const own = asKey('{other}') // it sorts after the others
+  for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
+  configure(2, { slots: [[slotOf(own), slotOf(own)]], moved: { number: 1, with: MOVE.to } })
+  const leftAfter = (event: () => void) => {
+    event()
+    return replica.store.keyCount
+  }
+  // Each of these turns ends with the next step, which commits in the turn after it.
+  expect(leftAfter(() => turn({ type: 'tick' }))).toBe(2000 - 512)
+  expect(leftAfter(() => turn({ type: 'flush' }))).toBe(2000 - 1024)
+  expect(leftAfter(() => increment(5, own))).toBe(2001 - 1536)
+  expect(leftAfter(() => turn({ type: 'tick' }))).toBe(1)
+})
+
 test('without sync, both chains report a move only when their stores are on the disk', () => {
   const { source, target } = copied()
   for (const { replica, turn } of [source, target]) {
