@@ -31,6 +31,11 @@ export interface PlannerLimits {
    * their writes, and watches read its last changes. It is a client's usual timeout.
    */
   readonly lingerMs: number
+  /**
+   * The next move of slots begins this long after the last one has ended. Otherwise the requests that waited
+   * for the one would wait for the new epochs of the other, too.
+   */
+  readonly betweenMovesMs: number
 }
 
 export const PLANNER_LIMITS: PlannerLimits = {
@@ -45,4 +50,5 @@ export const PLANNER_LIMITS: PlannerLimits = {
   turnBackoffMs: 30_000,
   joinsPerServerMax: 8,
   lingerMs: 10_000,
+  betweenMovesMs: 200,
 }

@@ -114,6 +114,11 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
   if (proposal.config.yielding || proposal.pair?.config.yielding) return // the turn ends first
+  if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
+  if (proposal.step === 'begin-move' && view.nowMs - state.moveEndedMs < state.limits.betweenMovesMs) {
+    draft.waiting.push({ chain: proposal.chain, reason: 'clients are still learning of the last move' })
+    return
+  }
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
 }

@@ -152,6 +152,8 @@ export interface PlannerState {
    * many.
    */
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
+  /** When this manager last proposed to end a move of slots. */
+  moveEndedMs: number
   /** Since when each chain has had a member whose session has ended. */
   readonly missingSinceMs: Map<ChainId, number>
   /** Since when each chain that is to be removed has had no slots. */
@@ -173,6 +175,7 @@ export interface PlannerState {
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
   limits: { ...PLANNER_LIMITS, ...limits },
   gathering: null,
+  moveEndedMs: Number.NEGATIVE_INFINITY,
   missingSinceMs: new Map(),
   emptySinceMs: new Map(),
   suspicions: new Map(),

@@ -127,6 +127,15 @@ describe('moves of slots', () => {
     expect(late.waiting[0]?.reason).toBe('n2 has not heard of the end of move 4 yet')
   })
 
+  test('the next move begins a moment after the last one has ended', () => {
+    const [state, reports] = [newPlannerState(), [took('n1', 5), took('n2', 5)]]
+    plan(viewOf([chain(C0, [LOW], under), chain(C1, [HIGH], under)], { reports }), state)
+    const view = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
+    const stepsAfter = (ms: number) =>
+      plan({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(({ step }) => step)
+    expect([199, 200].map(stepsAfter)).toEqual([[], ['begin-move']])
+  })
+
   test('a recovery that finds one chain after the move and one before completes it', () => {
     const ended = { moved: { number: 1, with: C1 } }
     const half = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], under)]
