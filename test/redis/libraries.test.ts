@@ -61,6 +61,23 @@ test('what several servers load at the same time is all kept, and a server that 
   expect(names.map(findFunction)).not.toContain(null)
 })
 
+test.each(['read', 'write'])('a change goes on if the session is replaced before its %s', async (step) => {
+  const server = new ClusterLibraries(log)
+  const old = open()
+  server.follow(old)
+  const replace = () => {
+    server.follow(open())
+    void old.close()
+  }
+  const changed = server.change((libraries) => {
+    if (step === 'write') replace()
+    libraries.set('lib_a', libraryWith('a'))
+  })
+  if (step === 'read') replace() // the old session has not connected yet, so the read is still unsent
+  await changed
+  expect(Buffer.from((await open().getData(ZNODE)).data).toString()).toContain('lib_a')
+})
+
 test('a refused change leaves the libraries as they were', async () => {
   const server = keeper()
   await server.change((libraries) => void libraries.set('lib_a', libraryWith('a')))

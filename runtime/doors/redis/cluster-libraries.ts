@@ -39,35 +39,43 @@ export class ClusterLibraries implements LibraryKeeper {
   }
 
   async change(update: (libraries: Map<string, Library>) => void): Promise<void> {
-    const client = this.#client
-    if (client === null) throw new ReplyError('ERR no coordinator answers; nothing has changed')
+    const path = PATHS.functions
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      const znode = await answered(client.getData(PATHS.functions), 'NO_NODE')
+      const znode = await this.#ask((client) => client.getData(path), 'NO_NODE')
       const libraries = new Map(librariesIn(znode))
       update(libraries)
       const data = JSON.stringify([...checked(libraries).values()].map(({ code }) => code))
       const done =
         znode === null
-          ? await answered(client.create(PATHS.functions, data), 'NODE_EXISTS')
-          : await answered(client.setData(PATHS.functions, data, znode.stat.version), 'BAD_VERSION')
+          ? await this.#ask((client) => client.create(path, data), 'NODE_EXISTS')
+          : await this.#ask((client) => client.setData(path, data, znode.stat.version), 'BAD_VERSION')
       if (done !== null) return learnLibraries(libraries)
     }
     throw new ReplyError('ERR others change the functions all the time; nothing has changed')
   }
-}
 
-/** Awaits a request; null means the expected error. @throws {ReplyError} it has failed in another way. */
-async function answered<Result>(
-  request: Promise<Result>,
-  expected: CoordinatorErrorCode,
-): Promise<Result | null> {
-  try {
-    return await request
-  } catch (error) {
-    if (!isCoordinatorError(error)) throw error
-    if (error.code === expected) return null
-    if (error.outcome === 'definite') throw new ReplyError(`ERR no function has changed: ${error.message}`)
-    throw new ReplyError(`UNCERTAIN the functions may have changed or not: ${error.message}`)
+  /**
+   * Sends a request with the present session, which a change of the session timeout may replace at any time.
+   *
+   * @returns null for the expected error.
+   * @throws {ReplyError} it has failed in another way.
+   */
+  async #ask<Result>(
+    request: (client: CoordinatorClient) => Promise<Result>,
+    expected: CoordinatorErrorCode,
+  ): Promise<Result | null> {
+    const client = this.#client
+    if (client === null) throw new ReplyError('ERR no coordinator answers; nothing has changed')
+    try {
+      return await request(client)
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error
+      if (error.code === expected) return null
+      if (error.outcome !== 'definite')
+        throw new ReplyError(`UNCERTAIN the functions may have changed or not: ${error.message}`)
+      if (error.code === 'CLOSED' && this.#client !== client) return this.#ask(request, expected)
+      throw new ReplyError(`ERR no function has changed: ${error.message}`)
+    }
   }
 }
 
