@@ -14,7 +14,8 @@ async function changeTwice(testing: TestCluster): Promise<void> {
   for (const ms of [4000, 2500]) {
     await operator.type(`npx catenary settings --session-timeout ${ms}`)
     const { servers } = await readClusterTree(client)
-    expect([...servers.values()].map(({ sessionTimeoutMs }) => sessionTimeoutMs)).toEqual([ms, ms, ms])
+    const timeouts = [...servers.values()].map(({ sessionTimeoutMs }) => sessionTimeoutMs)
+    expect(timeouts).toEqual(cluster.servers.map(() => ms))
     for (const { name } of cluster.servers)
       await until(`${name} has a lease`, async () => ((await cluster.serverStatus(name))?.leaseMs ?? 0) > 0)
     await load.progress()
@@ -25,10 +26,11 @@ async function changeTwice(testing: TestCluster): Promise<void> {
   expect((await readClusterTree(client)).chains).toEqual(before.chains)
 }
 
-test(
-  'members take up a new session timeout in their chain, and no operation fails',
+test.each([3, 1])(
+  'a chain of %i takes up a new session timeout, and no operation fails',
   { timeout: STORY_TIMEOUT_MS },
-  () => withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, changeTwice),
+  (servers) =>
+    withCluster({ coordinators: 1, servers, replication: servers, sessionTimeoutMs: 3000 }, changeTwice),
 )
 
 test('members take up a new session timeout at Apache ZooKeeper', { timeout: STORY_TIMEOUT_MS }, () =>
