@@ -82,7 +82,7 @@ export const clusterShapeOptions = {
   },
   'session-timeout': numberOr(
     2000,
-    'For a new cluster: milliseconds after which a silent data server is considered dead',
+    'Milliseconds after which a silent manager is considered dead. For a new cluster, also those for data servers; `catenary settings` changes them later',
   ),
 } as const
 

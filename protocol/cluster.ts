@@ -154,8 +154,8 @@ export interface ReplicaReport {
   readonly epoch: Epoch
   /**
    * synced: the joiner has caught up. serving: it was handed off to. left: it stopped answering reads.
-   * yielded: the head holds new writes back, and all others have committed. failed: it cannot take part.
-   * member: there is nothing to report but `suspects`.
+   * yielded: the head holds new writes back, and all its entries have committed.
+   * failed: it cannot take part. member: there is nothing to report but `suspects`.
    */
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
   /** A neighbour whose link has stalled although both ends live (traps 15, 16); null: none. */

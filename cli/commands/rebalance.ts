@@ -39,7 +39,7 @@ export const rebalanceCommand = command({
     '$0 rebalance --auto on': 'members move to new servers by themselves from now on',
   },
   epilogue:
-    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile.',
+    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again.',
   handler: async (args) => {
     const { by, plan, auto, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {

@@ -45,6 +45,10 @@ export interface LocalClusterOptions {
    * `tcp` or `nats://host:port`. It carries all messages between servers, coordinators and native clients.
    */
   readonly transport?: string
+  /**
+   * The session timeout of the managers, and of the servers of a new cluster. On an existing directory the
+   * servers keep the stored setting, which `catenary settings` changes. Default: 2000.
+   */
   readonly sessionTimeoutMs?: number
   readonly logLevel?: string
   /** Whether servers have a Redis door, and whether it answers for others. Default: none. */

@@ -26,7 +26,7 @@ export const moveHeadCommand = command({
     '$0 chain move-head c0 --to n2': 'after a rolling upgrade one server may be the head of every chain',
   },
   epilogue: [
-    'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied.',
+    'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied. Only if a step takes more than a second, the old head may leave and join again.',
     'Writes stop for a moment at each step. The manager does it, also if this command ends. With rebalance --auto on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
