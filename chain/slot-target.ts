@@ -27,7 +27,7 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
 /** While this much waits for its commit, the head asks for no more: clients' writes need the room, too. */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
-/** Stored keys that one step looks at in search of keys of other chains. Clients wait behind the deletions. */
+/** One step looks at this many keys in search of those of other chains. Clients wait behind the deletions. */
 const SWEPT_AT_ONCE = 512
 /** While no client writes, a step that finds nothing looks this many times. */
 const IDLE_SEARCHES = 8
