@@ -30,7 +30,7 @@ export function onTick(replica: Replica, out: Outbox): void {
   suspectNeighbours(replica)
   tendParked(replica, out)
   sendSlotsQuery(replica, out)
-  if (!endsItsWork(replica)) sweepSlots(replica, out)
+  sweepSlots(replica, out)
   if (isHead(replica) && replica.serving) lapse(replica, out)
 }
 

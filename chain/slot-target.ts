@@ -10,6 +10,7 @@ import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { rangesHave, rangesHaveAll } from '../protocol/slots.ts'
 import type { StoredItem } from './clean-store.ts'
 import type { Outbox } from './events.ts'
+import { endsItsWork } from './leaving.ts'
 import {
   GIVEN_KEY,
   recordToBytes,
@@ -130,6 +131,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     slots.sweep = null
     return
   }
+  if (endsItsWork(replica)) return
   // Copies, and writes from before the slots were given up, must be in the store by now.
   if (log.isDirty(STATE_KEY) || log.isDirty(GIVEN_KEY)) return
   const state = newestState(replica)

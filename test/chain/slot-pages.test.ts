@@ -165,6 +165,17 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
   expect(leftAfter(() => turn({ type: 'tick' }))).toBe(1)
 })
 
+test('a head that yields deletes no moved keys, because it must have no dirty entry', () => {
+  const { replica, turn, configure, increment } = headOf(MOVE.from)
+  for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
+  const moved = { slots: [], moved: { number: 1, with: MOVE.to } }
+  configure(2, moved)
+  turn({ type: 'tick' })
+  configure(3, { ...moved, yielding: true })
+  turn({ type: 'tick' })
+  expect([replica.store.keyCount, replica.lastReport?.state]).toEqual([2000 - 1024, 'yielded'])
+})
+
 test('without sync, both chains report a move only when their stores are on the disk', () => {
   const { source, target } = copied()
   for (const { replica, turn } of [source, target]) {
