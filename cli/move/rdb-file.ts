@@ -81,6 +81,12 @@ export async function checkRdb(name: string): Promise<void> {
     return
   }
   const file = new RdbFile(name)
-  for (const _ of itemsOfRdb(file));
-  file.close()
+  try {
+    for (const _ of itemsOfRdb(file));
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error
+    throw new RdbError(`the file has no checksum, and may be damaged or cut off: ${error.message}`)
+  } finally {
+    file.close()
+  }
 }
