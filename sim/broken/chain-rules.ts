@@ -103,7 +103,7 @@ export const CHAIN_RULES = {
       file: 'chain/configuration.ts',
       find: '  recommit(replica, out)\n',
       replace: '',
-      noticed: { by: 8, within: 40 },
+      noticed: { by: 6, within: 40 },
     },
   },
   // Links (ARCHITECTURE §4).
@@ -123,7 +123,7 @@ export const CHAIN_RULES = {
       file: 'chain/step.ts',
       find: "message.type === 'config-request' || message.epoch < epoch",
       replace: "message.type === 'config-request' || (message.type !== 'ack' && message.epoch < epoch)",
-      noticed: { by: 3, within: 20 },
+      noticed: { by: 4, within: 20 },
     },
   },
   'heir-not-told': {
@@ -132,7 +132,7 @@ export const CHAIN_RULES = {
       file: 'chain/link-upstream.ts',
       find: 'if (upstream?.told && upstream.target',
       replace: 'if (upstream?.linked && upstream.target',
-      noticed: { by: 49, within: 200 },
+      noticed: { by: 33, within: 200 },
     },
   },
   'gap-ignored': {

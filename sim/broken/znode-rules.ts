@@ -74,7 +74,7 @@ export const ZNODE_RULES = {
       file: 'coordinator/znodes/apply.ts',
       find: '  if (owner.connection <= newest) return { err: ZK_ERRORS.SessionMoved }\n',
       replace: '  if (owner.connection < 0 && newest > 0) return { err: ZK_ERRORS.SessionMoved }\n',
-      noticed: { by: 614, within: 900 },
+      noticed: { by: 458, within: 900 },
     },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
