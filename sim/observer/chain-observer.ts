@@ -50,11 +50,13 @@ export class ChainObserver {
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
     checkSuccession(before, config, chain.overridden)
+    // Restored coordinators may commit the end of a move again, when the old owner has deleted its copy.
+    const isRepeated = JSON.stringify(chain.configs.get(config.epoch)) === JSON.stringify(config)
     chain.configs.set(config.epoch, config)
     // Members that have not heard of a removal go on among themselves. They have no slots.
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
-    this.#checkMoved(before, config)
+    if (!isRepeated) this.#checkMoved(before, config)
   }
 
   /**

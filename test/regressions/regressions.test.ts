@@ -96,6 +96,12 @@ const REGRESSIONS: readonly Regression[] = [
       'the harness took one answer of a tail for another, after a pause in which it had been asked to leave',
     cured: 'sim/server/sim-data-server.ts (askedOf)',
   },
+  {
+    run: { seed: 3_000_102_097 },
+    found:
+      'the observer judged the end of a move a second time, when restored coordinators committed it again',
+    cured: 'sim/observer/chain-observer.ts (onConfig)',
+  },
 ]
 
 describe('what once failed', () => {
