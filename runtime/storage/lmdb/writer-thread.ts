@@ -8,7 +8,8 @@
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
 import type * as Os from 'node:os'
-import { type MessagePort, Worker } from 'node:worker_threads'
+import type * as Threads from 'node:worker_threads'
+import { Worker } from 'node:worker_threads'
 import type * as Lmdb from 'lmdb'
 import { DATABASES } from './prepared-writes.ts'
 
@@ -26,7 +27,17 @@ type Job =
     }
   | { readonly type: 'close'; readonly file: FileOptions }
 
+interface WorkerData {
+  readonly names: readonly string[]
+  readonly busy: Int32Array<SharedArrayBuffer>
+}
+
+/** An exiting process waits this long for a job, and is killed then. */
+const EXIT_MS = 10_000
+
 let worker: Worker | null = null
+/** Both threads share this number. It is 1 from the moment that a job is handed over until it has ended. */
+const busy = new Int32Array(new SharedArrayBuffer(4))
 let lastJob: Promise<unknown> = Promise.resolve()
 let openJobs = 0
 
@@ -52,6 +63,7 @@ async function handOver(job: Job): Promise<void> {
   worker ??= startWorker()
   const thread = worker
   thread.ref()
+  Atomics.store(busy, 0, 1)
   thread.postMessage(job, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
   const [error] = await once(thread, 'message').finally(() => thread.unref())
   if (error !== null) throw error
@@ -59,16 +71,26 @@ async function handOver(job: Job): Promise<void> {
 
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
-  const parts = `require('node:worker_threads').parentPort, require(${lmdb}), require('node:os')`
+  const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
   // It is started from the text of a function, so that no file has to be found beside a bundle.
-  const source = `(${serveJobs})(${parts}, ${JSON.stringify(DATABASES)})`
-  return new Worker(source, { eval: true, execArgv: [] }).on('error', () => {
+  const source = `(${serveJobs})(${parts})`
+  const workerData: WorkerData = { names: DATABASES, busy }
+  process.on('exit', awaitJob)
+  return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
+    process.off('exit', awaitJob)
     worker = null
   })
 }
 
+/** Lets the thread end its job, because the library does not support an exit in the middle of one. */
+function awaitJob(): void {
+  if (Atomics.wait(busy, 0, 1, EXIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
+}
+
 /** Runs in the writing thread, so it must use nothing else of this file. */
-function serveJobs(port: MessagePort, lmdb: typeof Lmdb, os: typeof Os, names: readonly string[]): void {
+function serveJobs(threads: typeof Threads, lmdb: typeof Lmdb, os: typeof Os): void {
+  const port = threads.parentPort as Threads.MessagePort
+  const { names, busy }: WorkerData = threads.workerData
   type Database = Lmdb.Database<Uint8Array, Buffer>
   const files = new Map<string, { root: Lmdb.RootDatabase; databases: Database[] }>()
   try {
@@ -112,11 +134,14 @@ function serveJobs(port: MessagePort, lmdb: typeof Lmdb, os: typeof Os, names: r
   }
 
   port.on('message', (job: Job) => {
+    let failure: Error | null = null
     try {
       run(job)
-      port.postMessage(null)
     } catch (error) {
-      port.postMessage(new Error(error instanceof Error ? error.message : String(error)))
+      failure = new Error(error instanceof Error ? error.message : String(error))
     }
+    Atomics.store(busy, 0, 0)
+    Atomics.notify(busy, 0)
+    port.postMessage(failure)
   })
 }

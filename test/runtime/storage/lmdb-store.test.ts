@@ -1,11 +1,13 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../runtime/storage/lmdb-store.ts'
+import { builtEntry } from '../../support/cluster.ts'
 
 let path: string
 let open: LmdbStore[]
@@ -114,6 +116,21 @@ describe('reaching the disk', () => {
       sizes.push(fs.statSync(join(path, 'store', 'data.mdb')).size)
     }
     expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
+  })
+
+  test('a process that exits ends the batch that it has begun, and keeps its status', () => {
+    const module = pathToFileURL(join(builtEntry(), '../../runtime/storage/lmdb-store.js'))
+    const program = `
+      const store = (await import('${module}')).openLmdbStore({ path: process.argv[1] })
+      await store.flush()
+      const value = new Uint8Array(20_000)
+      const writes = Array.from({ length: 1000 }, (_, i) => ({ key: 'k' + i, value, expiresAtWallMs: 0 }))
+      store.apply({ epoch: 1, seq: 1, origin: null, writes, sessions: null })
+      store.flush()
+      setImmediate(() => process.exit(3))`
+    const words = ['--input-type=module', '--eval', program, join(path, 'store')]
+    expect(spawnSync(process.execPath, words, { timeout: 30_000, killSignal: 'SIGKILL' }).status).toBe(3)
+    expect(start().keyCount).toBe(1000)
   })
 
   test('a large store keeps its count', async () => {
