@@ -73,10 +73,11 @@ export class ReplicaObserver {
   /** ReadUnderLease: nothing rests on a session when the registration leaves it for another one. */
   onServerMoved(server: string): void {
     const sight = this.#sight.servers.find(({ name }) => name === server)
-    for (const { chain, leaseUntil, delegations } of sight?.replicas?.values() ?? [])
+    for (const { chain, config, leaseUntil, delegations } of sight?.replicas?.values() ?? [])
       must(
         'ReadUnderLease',
-        leaseUntil === 0 && delegations.count === 0,
+        // The server has dropped the replica of a removed chain, and no longer tells it about leases.
+        config?.removed === true || (leaseUntil === 0 && delegations.count === 0),
         server,
         () =>
           `its registration moves to another session, while ${chain} has a lease until ${leaseUntil} ms ` +

@@ -102,6 +102,11 @@ const REGRESSIONS: readonly Regression[] = [
       'the observer judged the end of a move a second time, when restored coordinators committed it again',
     cured: 'sim/observer/chain-observer.ts (onConfig)',
   },
+  {
+    run: { seed: 3_000_109_078 },
+    found: 'the observer counted the lease of a replica that its server had dropped with the chain',
+    cured: 'sim/observer/replica-observer.ts (onServerMoved)',
+  },
 ]
 
 describe('what once failed', () => {
