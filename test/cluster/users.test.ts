@@ -80,10 +80,15 @@ describe('a cluster with a secret', () => {
     expect(await exported(older, '--overwrite')).toMatchObject({ status: 0 })
     expect(await exported(join(directory, 'all.ndjson'))).toMatchObject({ status: 0 })
     expect(await catenary('backup', join(directory, 'all.backup'))).toMatchObject({ status: 0 })
-    const names = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    for (const kind of [/data\.mdb$/, /\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
+    const listed = () => readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    // A store gets its file with its first batch, some seconds after its first write.
+    await expect.poll(listed, { timeout: 30_000 }).toContainEqual(expect.stringMatching(/data\.mdb$/))
+    const names = listed()
+    for (const kind of [/\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
       expect(names.some((name) => kind.test(name))).toBe(true)
-    const open = names.filter((name) => (statSync(join(directory, name)).mode & 0o077) !== 0)
+    // The files of other stores are being created, so a temporary one may be gone by now.
+    const modeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0
+    const open = names.filter((name) => (modeOf(name) & 0o077) !== 0)
     expect(open).toEqual([])
   })
 
