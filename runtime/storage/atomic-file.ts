@@ -26,13 +26,7 @@ export function writeJsonAtomically(path: string, content: unknown): void {
   const text = `${json}${' '.repeat(Math.max(0, room))}\n`
   if (room < 0 || fs.statSync(path, { throwIfNoEntry: false })?.size !== SECTOR_BYTES)
     return writeFileAtomically(path, text)
-  const fd = fs.openSync(path, 'r+')
-  try {
-    fs.writeFileSync(fd, text)
-    fs.fdatasyncSync(fd)
-  } finally {
-    fs.closeSync(fd)
-  }
+  writeAndSync(path, 'r+', text, fs.fdatasyncSync)
 }
 
 /**
@@ -53,12 +47,16 @@ export function createFileAtomically(path: string, content: string): boolean {
 
 function writeTemporary(path: string, content: string): string {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
-  const fd = fs.openSync(temporary, 'wx')
+  writeAndSync(temporary, 'wx', content, fs.fsyncSync)
+  return temporary
+}
+
+function writeAndSync(path: string, flags: 'r+' | 'wx', content: string, sync: (fd: number) => void): void {
+  const fd = fs.openSync(path, flags)
   try {
     fs.writeFileSync(fd, content)
-    fs.fsyncSync(fd)
+    sync(fd)
   } finally {
     fs.closeSync(fd)
   }
-  return temporary
 }
