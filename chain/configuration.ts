@@ -43,7 +43,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
-    // For a member that is leaving, `failed` would also say that its delegations have been returned.
+    // A leaving member does not report `failed`: that would also say that its delegations have ended.
     if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)

@@ -1,4 +1,4 @@
-/** What a data server keeps about one incarnation on one session. */
+/** Holds a data server's state for one incarnation on one session. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
