@@ -2,11 +2,10 @@
  * The cluster's part of the coordinators' tree: the path of each znode, and what it holds. Everything is read
  * with care, because anybody with a ZooKeeper shell may have written it.
  *
- * Three formats are in other files:
+ * Two formats are in other files:
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
  *   messages, and protocol/ may not import this file.
  * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
- * - The libraries of Redis functions are in doors/redis/cluster-libraries.ts. Only that door reads them.
  */
 import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../coordinator/manager/view.ts'
 import { type ChainConfig, configFromJson, isSlotRange, servingMembers } from '../protocol/chain-config.ts'
@@ -40,7 +39,6 @@ export const PATHS = {
   orders: '/catenary/orders',
   notes: '/catenary/notes',
   users: '/catenary/users',
-  functions: '/catenary/functions',
   slotOrders: '/catenary/slots',
 } as const
 

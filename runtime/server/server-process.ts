@@ -12,7 +12,6 @@ import { closedLines } from '../closed-lines.ts'
 import { clusterOptionsFromJson, notesFromJson, PATHS } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import type { HttpDoor } from '../doors/http.ts'
-import { ClusterLibraries } from '../doors/redis/cluster-libraries.ts'
 import { openRedisDoor, type Door as RedisDoor } from '../doors/redis/door.ts'
 import { LocalStore } from '../doors/redis/local-store.ts'
 import { runProgram } from '../doors/redis/program.ts'
@@ -140,7 +139,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     touchLagMs: options.touchLagMs,
     registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
     nextIncarnation: () => data.nextIncarnation(),
-    onSession: watchersOf(guard, server, redis),
+    onSession: watchersOf(guard, server),
     ports,
   })
   memory.onOptions = (changed) => server.durability.follow(changed)
@@ -182,15 +181,13 @@ function registrationOf(
 /**
  * Lets others watch the tree in each session. The server's status shows what the manager notes about chains.
  */
-const watchersOf =
-  (guard: Guard, server: DataServer, redis: RedisDoor | null) => (session: CoordinatorClient) => {
-    guard.users?.follow(session)
-    redis?.libraries.follow?.(session)
-    session.watchData(PATHS.notes, (znode) => {
-      const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
-      server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
-    })
-  }
+const watchersOf = (guard: Guard, server: DataServer) => (session: CoordinatorClient) => {
+  guard.users?.follow(session)
+  session.watchData(PATHS.notes, (znode) => {
+    const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
+    server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
+  })
+}
 
 interface Parts {
   readonly server: DataServer
@@ -243,7 +240,6 @@ async function openRedis(
     replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,
     proxies: redisProxy,
     access: accessOf(guard),
-    libraries: new ClusterLibraries(logger),
     tls,
     version: options.version ?? '',
     onProtocolError: closedLines(logger, 'redis: connection closed'),

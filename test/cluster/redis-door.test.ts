@@ -159,14 +159,11 @@ test(
       }
       expect((await wire.ask('KEYS', '*')).startsWith('*21\r\n')).toBe(true)
       await runScripts(wire)
-      const library = "#!lua name=lib\nredis.register_function('f', function(keys) return #keys end)"
-      expect(await wire.ask('FUNCTION', 'LOAD', library)).toBe('$3\r\nlib\r\n')
       // One of them leads no chain, and Valkey GLIDE goes to none but masters.
       for (const { name } of proxied.cluster.servers) {
         const other = await RedisWire.open(proxied.cluster.redisPort(name))
         expect(await other.ask('INFO', 'replication')).toContain('role:master')
         expect(await other.ask('ROLE')).toContain('master')
-        await vi.waitFor(async () => expect(await other.ask('FCALL', 'f', '1', 'k')).toBe(':1\r\n'), PATIENCE)
         other.close()
       }
       wire.close()

@@ -137,7 +137,6 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'runtime/doors/redis/commands/channels.ts': ['at most {SUBSCRIPTIONS_MAX} subscriptions'],
     'runtime/doors/redis/commands/tracking.ts': ['at most {PREFIXES_MAX} prefixes'],
     'runtime/doors/redis/glob.ts': ['PUBSUB have at most {PATTERN_BYTES_MAX} bytes'],
-    'runtime/doors/redis/libraries.ts': ['at most {CODE_BYTES_MAX} KiB together'],
     'runtime/doors/redis/settings.ts': [
       'takes {connectionsMax} connections',
       'A request has at most {requestBytesMax} MiB, and all waiting requests together {inputBytesMax} MiB',

@@ -61,7 +61,6 @@ describe('a quorum', () => {
     ['EVAL', 'return 1'],
     ['EVAL_RO', 'return 1'],
     ['EVALSHA', 'unknown'],
-    ['FCALL', 'unknown'],
   ])('refuses a whole transaction that writes and has %s', (name, script) => {
     const { last } = memberAfter([
       ['SET', 'k', 'v'],

@@ -99,6 +99,15 @@ test('commands that wait are refused, so that a library for queues fails when it
   expect(await ask('BZPOPMIN', 'queue', '0')).toMatch(/^-ERR 'bzpopmin' is not supported/)
 })
 
+test.each([
+  ['FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('f', function() return 1 end)"],
+  ['FUNCTION', 'LIST'],
+  ['FCALL', 'f', '1', 'k'],
+  ['FCALL_RO', 'f', '0'],
+])('%s %s is refused with an error that names EVAL', async (...words) => {
+  expect(await ask(...words)).toMatch(/^-ERR FUNCTION and FCALL are not supported: .* EVAL/)
+})
+
 test('nobody can make a value or a key that looks like a part of a hash', async () => {
   await ask('HSET', 'h', 'f', 'secret')
   const root = solo.server.hosted(asChainId('c0'))?.store.get('h' as never)?.value

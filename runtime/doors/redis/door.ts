@@ -23,7 +23,6 @@ import { DATABASES } from './databases.ts'
 import { failureText } from './failures.ts'
 import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
-import { type LibraryKeeper, OwnLibraries } from './libraries.ts'
 import { mayStaySubscribed, refusalOf } from './permissions.ts'
 import { publishAfter, runTransaction } from './program.ts'
 import { COMMANDS } from './registry.ts'
@@ -51,8 +50,6 @@ export interface RedisDoorOptions {
   /** Whether to answer for keys of other servers, by asking them. Default: clients are told where to go. */
   readonly proxies?: boolean
   readonly access?: Access
-  /** Keeps the libraries of functions. Default: this process does, until it ends. */
-  readonly libraries?: LibraryKeeper
   /** Default: null, no TLS. */
   readonly tls?: NodeTls | null
   /** Default: 10,000. One user may take half of what others leave free. */
@@ -92,7 +89,6 @@ export class Door implements ConnectionDoor {
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, Cursors>()
   readonly channels: Channels
-  readonly libraries: LibraryKeeper
   readonly events: KeyspaceEvents
   readonly tracking: Tracking
   readonly unread: HeldBytes
@@ -122,7 +118,6 @@ export class Door implements ConnectionDoor {
     this.store = options.store
     this.topology = new Topology(options.store)
     this.access = options.access ?? OPEN_ACCESS
-    this.libraries = options.libraries ?? new OwnLibraries()
     this.channels = new Channels((body) => options.store.tellOthers(body))
     this.proxies = options.proxies ?? false
     this.events = new KeyspaceEvents(options.store, this.topology, this.channels, this.proxies)

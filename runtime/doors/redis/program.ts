@@ -140,7 +140,6 @@ function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<P
   const protocol = reader.byte() === 3 ? 3 : 2
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const requests = reader.list(readRequest)
-  // This comes before the keys are looked for: those of FCALL depend on the libraries that a server knows.
   if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
   const given = new Set(keys)

@@ -9,7 +9,6 @@ import { COMMAND_COMMANDS } from './commands/command-table.ts'
 import { CONNECTION_COMMANDS } from './commands/connection.ts'
 import { COUNTER_COMMANDS } from './commands/counters.ts'
 import { DUMP_COMMANDS } from './commands/dumps.ts'
-import { FUNCTION_COMMANDS } from './commands/functions.ts'
 import { HASH_COMMANDS } from './commands/hashes.ts'
 import { KEY_COMMANDS } from './commands/keys.ts'
 import { LCS_COMMANDS } from './commands/lcs.ts'
@@ -45,7 +44,6 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
     ...SCAN_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ...scriptCommands(findCommand),
-    ...FUNCTION_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...CHANNEL_COMMANDS,
     ...SERVER_COMMANDS,

@@ -10,7 +10,6 @@ import type { ClientState } from './client-state.ts'
 import { type Command, fullName, type Request } from './command.ts'
 import type { Cursors } from './cursors.ts'
 import type { HeldReplies } from './held-replies.ts'
-import type { LibraryKeeper } from './libraries.ts'
 import type { MultiState } from './multi-state.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Replies, ReplyWriter } from './reply-writer.ts'
@@ -73,7 +72,6 @@ export interface DoorServices {
   cursorsOf(principal: Principal): Cursors
   readonly commands: ReadonlyMap<string, SessionCommand>
   readonly channels: Channels
-  readonly libraries: LibraryKeeper
   readonly heldReplies: HeldReplies
   readonly events: { classes: string }
   readonly tracking: Tracking

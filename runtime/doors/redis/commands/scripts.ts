@@ -65,15 +65,15 @@ function forgetAll(): void {
 }
 
 /** The keys that a script was given. @throws {ReplyError} their number is wrong. */
-export function keysGiven(args: Args): Key[] {
+function keysGiven(args: Args): Key[] {
   const count = integer(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
   if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
   return keysFrom(args, 3, count)
 }
 
-/** Makes an EVAL of a call by hash or by name, because the head of the chain may not know the script. */
-export function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
+/** Makes an EVAL of a call by hash, because the head of the chain may not know the script. */
+function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
   if (source === undefined) return null
   const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
   complete.area = args.area

@@ -125,6 +125,18 @@ const blocking = (name: string): SessionCommand => ({
   },
 })
 
+/** Refuses a command for the functions of Redis 7, whatever its arguments are. */
+const ofFunctions = (name: string): SessionCommand => ({
+  name,
+  arity: -1,
+  flags: ['noscript'],
+  group: 'scripting',
+  summary: 'Is refused, because this store has no functions. Use EVAL.',
+  now: () => {
+    throw new ReplyError('ERR FUNCTION and FCALL are not supported: send the code as a script with EVAL')
+  },
+})
+
 export const SERVER_COMMANDS: readonly SessionCommand[] = [
   {
     ...BASE,
@@ -173,4 +185,5 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   },
   { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', task: debug },
   ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
+  ...['function', 'fcall', 'fcall_ro'].map(ofFunctions),
 ]

@@ -10,7 +10,7 @@ import { type Bounds, GLOBALS, Machine, REGISTRY, ScriptStopped, TYPE } from './
 import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger, sha1 } from './redis-library.ts'
 import { pushField } from './reply-to-lua.ts'
 import { SealedTables } from './sealed-tables.ts'
-import { functionIn, withoutShebang } from './shebang.ts'
+import { withoutShebang } from './shebang.ts'
 import { stringLibrary } from './string-library.ts'
 import { structLibrary } from './struct.ts'
 
@@ -59,8 +59,8 @@ export class Environment {
   /** Compiles a script. @returns its number, or the error. */
   compile(source: string): number | string {
     const { api, main } = this.lua
-    const name = functionIn(source) === null ? '@user_script' : '@user_function'
-    if (this.lua.compile(main, withoutShebang(source), name) === 0) return api.luaL_ref(main, REGISTRY)
+    if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
+      return api.luaL_ref(main, REGISTRY)
     const error = this.lua.text(main, -1)
     api.lua_settop(main, KEPT)
     return error
@@ -148,7 +148,7 @@ export class Environment {
       if (api.lua_isstring(main, -1) === 1) text = lua.text(main, -1)
     }
     if (this.#place === '') return text
-    const name = functionIn(source) ?? sha1(Buffer.from(source, 'latin1'))
+    const name = sha1(Buffer.from(source, 'latin1'))
     return `${text} script: ${name}, on ${this.#place}.`
   }
 }

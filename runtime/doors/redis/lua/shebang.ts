@@ -7,13 +7,7 @@ import { splitLine } from '../request-reader.ts'
 /** A script cannot run as it is written. Nothing of it has run. */
 export class ScriptRefused extends ReplyError {}
 
-export const SCRIPT_FLAGS = [
-  'no-writes',
-  'allow-oom',
-  'allow-stale',
-  'no-cluster',
-  'allow-cross-slot-keys',
-] as const
+const SCRIPT_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const
 type ScriptFlag = (typeof SCRIPT_FLAGS)[number]
 
 /**
@@ -31,7 +25,6 @@ export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
   if (engine !== '#!lua') throw new ScriptRefused(`ERR Unexpected engine in script shebang: ${engine}`)
   const flags = new Set<ScriptFlag>()
   for (const option of options) {
-    if (option.startsWith('function=')) continue
     if (!option.startsWith('flags=')) throw new ScriptRefused(`ERR Unknown lua shebang option: ${option}`)
     const names = option.slice('flags='.length)
     if (names === '') continue
@@ -43,9 +36,6 @@ export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
   }
   return flags
 }
-
-/** Finds the function that a script was made to call, by its first line (see `scriptOf`); null: none. */
-export const functionIn = (source: string): string | null => /^#!lua function=(\w+)/.exec(source)?.[1] ?? null
 
 /** Removes that line, but not its end, so that the numbers of the lines stay right. */
 export const withoutShebang = (source: string): string =>

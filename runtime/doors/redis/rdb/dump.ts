@@ -4,7 +4,6 @@ import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { textOf, toInt64 } from '../numbers.ts'
 import { MemorySource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
-import { RdbError } from './rdb-error.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
 /** The version of Redis 7.0. Later ones read it, too. */
@@ -21,27 +20,6 @@ const CHECKSUM_BYTES = 8
 export function readDump(payload: Buffer): RdbValue | null {
   const reader = opened(payload)
   return reader === null ? null : readValue(reader, reader.byte())
-}
-
-/** The mark of a library of functions. */
-const LIBRARY = 245
-
-/** Reads the libraries in a payload of FUNCTION DUMP. Returns and throws as `readDump` does. */
-export function readLibraries(payload: Buffer): readonly string[] | null {
-  const reader = opened(payload)
-  if (reader === null) return null
-  const codes: string[] = []
-  while (!reader.done) {
-    if (reader.byte() !== LIBRARY) throw new RdbError('this is no library')
-    codes.push(textOf(reader.string()))
-  }
-  return codes
-}
-
-export function dumpLibraries(codes: readonly string[]): Buffer {
-  return closed(
-    codes.flatMap((code) => [Uint8Array.of(LIBRARY), lengthBytes(code.length), Buffer.from(code, 'latin1')]),
-  )
 }
 
 /** Checks a payload. @returns null: it is not what Redis has made, or was changed since. */
