@@ -13,6 +13,7 @@ import { CLIENT_LIMITS, type ClientLimits } from './core/limits.ts'
 import { CACHE_LIMITS, type CacheLimits } from './core/read-cache.ts'
 import { createClientState } from './core/state.ts'
 import { Engine } from './engine.ts'
+import { nodeLoop } from './node-timers.ts'
 
 export interface ConnectOptions {
   /**
@@ -131,7 +132,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),
   })
-  const engine = new Engine({ state, bootstrap: addresses })
+  const engine = new Engine({ state, bootstrap: addresses, loop: nodeLoop })
   const transport = await open(engine.events)
   try {
     if (await engine.start(transport, connectTimeoutMs)) return engine

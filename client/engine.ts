@@ -13,6 +13,7 @@ import {
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { slotOf } from '../protocol/slots.ts'
+import type { EventLoop, Timer } from '../protocol/timers.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { cachedAnswer } from './core/delegated-reads.ts'
 import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
@@ -34,6 +35,7 @@ const TICK_MS = 20
  * Everything issued in one turn of the event loop leaves in one body per server.
  */
 export class Engine implements ClientOutbox {
+  readonly loop: EventLoop
   readonly #state: ClientState
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
@@ -42,8 +44,8 @@ export class Engine implements ClientOutbox {
   /** Messages of this turn by server. */
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
-  #turnEnd: NodeJS.Immediate | null = null
-  #ticker: NodeJS.Timeout | null = null
+  #isSendPlanned = false
+  #ticker: Timer | null = null
   readonly #sleep: SleepWatch | null
   /** Peers for which the transport did not take a message. */
   #refused: string[] = []
@@ -56,9 +58,10 @@ export class Engine implements ClientOutbox {
   } | null = null
 
   /** @param options.bootstrap - addresses of peers whose names are unknown; empty if names are enough. */
-  constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address> }) {
+  constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
+    this.loop = options.loop
     this.#state = options.state
-    this.#sleep = options.state.cache === null ? null : new SleepWatch()
+    this.#sleep = options.state.cache === null ? null : new SleepWatch(options.loop)
     this.#bootstrap = options.bootstrap
   }
 
@@ -81,7 +84,7 @@ export class Engine implements ClientOutbox {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
     return new Promise((ready, refused) => {
-      this.#whenReady = { atMostMs: performance.now() + timeoutMs, ready, refused }
+      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, ready, refused }
       step(this.#state, { type: 'start', nowMs: this.#now() }, this)
       this.#startTicking()
     })
@@ -89,7 +92,7 @@ export class Engine implements ClientOutbox {
 
   /** Returns the time. If the machine has slept, the core is told so first. */
   #now(): Millis {
-    const nowMs = asMillis(performance.now())
+    const nowMs = asMillis(this.loop.timers.nowMs())
     if (this.#sleep?.hasSlept(nowMs)) step(this.#state, { type: 'slept', nowMs }, this)
     return nowMs
   }
@@ -138,8 +141,7 @@ export class Engine implements ClientOutbox {
   async close(): Promise<void> {
     this.#batches.clear()
     step(this.#state, { type: 'close', nowMs: this.#now() }, this)
-    if (this.#ticker !== null) clearInterval(this.#ticker)
-    if (this.#turnEnd !== null) clearImmediate(this.#turnEnd)
+    this.#ticker?.cancel()
     this.#ticker = null
     this.#endTurn()
     await this.#transport?.close()
@@ -152,7 +154,11 @@ export class Engine implements ClientOutbox {
       this.#batches.set(to, batch)
     }
     batch.push(message)
-    this.#turnEnd ??= setImmediate(() => this.#endTurn())
+    if (this.#isSendPlanned) return
+    this.#isSendPlanned = true
+    this.loop.nextIteration(() => {
+      if (this.#isSendPlanned) this.#endTurn()
+    })
   }
 
   setAddress(server: ServerId, address: Address | null): void {
@@ -182,7 +188,7 @@ export class Engine implements ClientOutbox {
   }
 
   #endTurn(): void {
-    this.#turnEnd = null
+    this.#isSendPlanned = false
     for (const [peer, batch] of this.#batches) this.#sendBatch(peer, batch)
     this.#transport?.flush()
     if (this.#refused.length === 0) return
@@ -236,14 +242,14 @@ export class Engine implements ClientOutbox {
   }
 
   #startTicking(): void {
-    this.#ticker ??= setInterval(() => this.#onTick(), TICK_MS)
+    this.#ticker ??= this.loop.timers.every(TICK_MS, () => this.#onTick())
   }
 
   #onTick(): void {
     step(this.#state, { type: 'tick', nowMs: this.#now() }, this)
     this.#checkReady()
     if (this.#waiters.size > 0 || this.#whenReady !== null || this.#ticker === null) return
-    clearInterval(this.#ticker)
+    this.#ticker.cancel()
     this.#ticker = null
   }
 
@@ -251,7 +257,7 @@ export class Engine implements ClientOutbox {
     const waiting = this.#whenReady
     if (waiting === null) return
     const { known } = this.#state.routing
-    if (!known && performance.now() < waiting.atMostMs) return
+    if (!known && this.loop.timers.nowMs() < waiting.atMostMs) return
     this.#whenReady = null
     waiting.ready(known)
   }

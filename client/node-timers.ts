@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../protocol/timers.ts'
+import type { EventLoop, Timer, Timers } from '../protocol/timers.ts'
 
 /** The time of this very process. */
 export const nodeTimers: Timers = {
@@ -11,4 +11,11 @@ export const nodeTimers: Timers = {
     const timer = setInterval(run, ms)
     return { cancel: () => clearInterval(timer) }
   },
+}
+
+/** The event loop of this very process. */
+export const nodeLoop: EventLoop = {
+  timers: nodeTimers,
+  wallMs: () => Date.now(),
+  nextIteration: (run) => void setImmediate(run),
 }

@@ -17,3 +17,12 @@ export interface Timers {
   after(ms: number, run: () => void): Timer
   every(ms: number, run: () => void): Timer
 }
+
+/** The clocks and the event loop of a process, for code that also runs in the simulator. */
+export interface EventLoop {
+  readonly timers: Timers
+  /** Milliseconds since 1970. This clock may jump. */
+  wallMs(): number
+  /** Calls `run` after the input that has arrived by now has been handled, as `setImmediate` does. */
+  nextIteration(run: () => void): void
+}

@@ -1,4 +1,5 @@
 /** Starts the parts of a data server in order, and stops them in reverse. */
+
 import type { Logger } from 'pino'
 import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
@@ -6,15 +7,18 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { endWithBug } from '../../client/node-bug.ts'
 import type { ClusterOptions, Replication } from '../../protocol/cluster.ts'
 import { asServerId } from '../../protocol/ids.ts'
+import type { TransportEvents } from '../../protocol/transport.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
-import { checkTransport } from '../../transport/open-client.ts'
+import { checkTransport, openClientTransport } from '../../transport/open-client.ts'
 import { closedLines } from '../closed-lines.ts'
 import { clusterOptionsFromJson, notesFromJson, PATHS } from '../cluster-znodes.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import type { HttpDoor } from '../doors/http.ts'
-import { openRedisDoor, type Door as RedisDoor } from '../doors/redis/door.ts'
 import { LocalStore } from '../doors/redis/local-store.ts'
-import { runProgram } from '../doors/redis/program.ts'
+import { openRedisDoor, type NodeDoor as RedisDoor } from '../doors/redis/node-door.ts'
+import { nodeRedisPorts } from '../doors/redis/node-ports.ts'
+import { proceduresOf } from '../doors/redis/program.ts'
+import { ProgramHost } from '../doors/redis/program-host.ts'
 import { ProxyStore } from '../doors/redis/proxy-store.ts'
 import { accessOf } from '../doors/redis/user-access.ts'
 import { LatencyHistogram } from '../latency.ts'
@@ -95,6 +99,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const makeHost = (await options.makeHosts?.(replication)) ?? null
   const incarnation = data.nextIncarnation()
   let membership: Membership | null = null
+  const programs = new ProgramHost(nodeRedisPorts)
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -108,7 +113,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     fanOutBytes: options.fanOutBytes ?? null,
     ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
     ...(makeHost !== null && { makeHost }),
-    procedures: runProgram,
+    procedures: proceduresOf(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
     ...(secret !== null && { proof: linkProof(secret, guard.users) }),
@@ -129,7 +134,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     syncTimes,
     logger,
   })
-  const redis = await openRedis(options, server, cluster.chainCount, { guard, tls })
+  const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
   membership = new Membership({
     server,
     clusterId: cluster.clusterId,
@@ -222,7 +227,11 @@ async function openRedis(
   options: ServerProcessOptions,
   server: DataServer,
   chainCount: number,
-  { guard, tls }: { readonly guard: Guard; readonly tls: NodeTls | null },
+  {
+    guard,
+    tls,
+    programs,
+  }: { readonly guard: Guard; readonly tls: NodeTls | null; readonly programs: ProgramHost },
 ): Promise<RedisDoor | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster } = options
@@ -230,11 +239,15 @@ async function openRedis(
   const local = new LocalStore(server)
   // Use the name that is in its certificate, and that all others dial.
   const address = server.address === null ? null : { host, port: server.address.port }
-  const credentials = secret === null ? null : memberCredentials(secret)
+  const security = {
+    ...(secret !== null && { credentials: memberCredentials(secret) }),
+    ...(tls !== null && { tls: tls.dial }),
+  }
+  const dial = (self: string, events: TransportEvents) =>
+    openClientTransport({ transport, self, cluster, events, ...security })
   return openRedisDoor({
-    store: redisProxy
-      ? new ProxyStore({ local, transport, cluster, address, credentials, tls: tls?.dial ?? null })
-      : local,
+    programs,
+    store: redisProxy ? new ProxyStore({ local, address, ports: programs.ports, dial }) : local,
     host,
     port: redisPort,
     replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,

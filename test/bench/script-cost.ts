@@ -4,12 +4,14 @@
  *
  *     node dist/test/bench/script-cost.js
  */
+
 import type { ProcedureState } from '../../chain/procedures.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { Program, runProgram } from '../../runtime/doors/redis/program.ts'
+import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { host, runProgram } from '../support/program-host.ts'
 
 const PROGRAMS = 200_000
 const SCRIPT = `local count = redis.call('INCR', KEYS[1])
@@ -29,7 +31,8 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
     const args = Args.of(words)
     return { command: commandOf(args), args }
   })
-  for (const write of runProgram(new Program(given, { protocol: 2, principal: null }), state).writes) {
+  for (const write of runProgram(new Program(given, { protocol: 2, principal: null, door: { host } }), state)
+    .writes) {
     if (write.type === 'delete') stored.delete(write.key)
     else if (write.expiry.type === 'set')
       stored.set(write.key, {

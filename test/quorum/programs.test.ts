@@ -7,7 +7,7 @@ import { OPERATORS } from '../../protocol/access.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { encodeProgram, programAnswerOf } from '../../protocol/programs.ts'
 import { applied } from '../../replication/quorum/state-machine.ts'
-import { runProgram } from '../../runtime/doors/redis/program.ts'
+import { runProgram } from '../support/program-host.ts'
 
 type Requests = readonly (readonly string[])[]
 

@@ -1,11 +1,11 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { asChainId, asRequestId, asServerId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
-import { runProgram } from '../../runtime/doors/redis/program.ts'
 import type { Answers, HostOptions } from '../../runtime/server/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { CALM } from '../../sim/cluster-shape.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { runProgram } from '../support/program-host.ts'
 
 export const CHAIN = asChainId('c0')
 export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)

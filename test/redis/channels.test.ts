@@ -3,9 +3,10 @@ import { ANYBODY, type Principal } from '../../protocol/access.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { messagesIn } from '../../protocol/programs.ts'
 import { messageBytes } from '../../runtime/doors/redis/channels.ts'
-import { Program, runProgram } from '../../runtime/doors/redis/program.ts'
+import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { host, runProgram } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -143,7 +144,11 @@ describe('messages of scripts', () => {
   test('reach the door that has asked, also from the head of another server', () => {
     const args = Args.of(['EVAL', TELL, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
-      const program = new Program([{ command: commandOf(args), args }], { protocol: 2, principal })
+      const program = new Program([{ command: commandOf(args), args }], {
+        protocol: 2,
+        principal,
+        door: { host },
+      })
       const { type, keys, procedure } = program
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
       return runProgram({ type, keys, procedure }, state).reply

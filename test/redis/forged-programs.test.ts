@@ -1,9 +1,10 @@
 /** A client at the native port makes the bytes of its programs itself, so they may say anything. */
+
 import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { type Arguments, decodeAnswer, encodeProgram, type Watched } from '../../protocol/programs.ts'
-import { runProgram } from '../../runtime/doors/redis/program.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { runProgram } from '../support/program-host.ts'
 
 const OWN = asKey('own')
 const EMPTY = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }

@@ -1,4 +1,5 @@
 /** Somebody who has logged in cannot keep a server busy, or fill it, by patterns, subscriptions and scans. */
+
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
@@ -7,8 +8,9 @@ import { SCAN_COMMANDS } from '../../runtime/doors/redis/commands/scanning.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import type { RedisSession } from '../../runtime/doors/redis/session.ts'
-import { Slice } from '../../runtime/doors/redis/slice.ts'
+import { Slice, Slices } from '../../runtime/doors/redis/slice.ts'
 import type { Route } from '../../runtime/doors/redis/topology.ts'
+import { host } from '../support/program-host.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -105,6 +107,7 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
     area: '',
     closed: false,
     door: {
+      slices: new Slices(host.ports),
       proxies: false,
       topology: {
         leadsAny: true,
@@ -125,8 +128,9 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
 
 test('of many long tasks one goes on in each turn', async () => {
   let resumed = 0
+  const slices = new Slices(host.ports)
   const tasks = Array.from({ length: 3 }, async () => {
-    await new Slice().pause()
+    await new Slice(slices).pause()
     resumed++
   })
   await new Promise((resolve) => setImmediate(resolve))

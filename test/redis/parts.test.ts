@@ -9,6 +9,7 @@ import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
 import { Args, RequestReader, splitLine } from '../../runtime/doors/redis/request-reader.ts'
 import { type QueueDoor, WriteQueue, WritesOnWay } from '../../runtime/doors/redis/write-queue.ts'
+import { host } from '../support/program-host.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
 const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
@@ -95,7 +96,11 @@ test('numbers', () => {
 
 test('a program travels in a message with others, and is then encoded', () => {
   const args = Args.of(['HSET', 'k', 'field', 'value'])
-  const program = new Program([{ command: commandOf(args), args }], { protocol: 2, principal: null })
+  const program = new Program([{ command: commandOf(args), args }], {
+    protocol: 2,
+    principal: null,
+    door: { host },
+  })
   const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
   const command = { type: 'delete', key: asKey('k'), condition: null } as const
   const sent = [

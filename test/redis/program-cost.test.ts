@@ -1,4 +1,5 @@
 /** What one request may cost all others, however it is put together. */
+
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
@@ -11,6 +12,7 @@ import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import type { SessionCommand } from '../../runtime/doors/redis/session.ts'
 import { LIMITS } from '../../runtime/doors/redis/settings.ts'
 import { Space } from '../../runtime/doors/redis/space.ts'
+import { host } from '../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -91,7 +93,7 @@ test.each([
     nowMs += stepMs
     return nowMs
   })
-  const space = new Space({} as ProcedureState)
+  const space = new Space({} as ProcedureState, 0, null, host)
   const script = Args.of(['EVAL', 'return 1', '0'])
   const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
   try {
@@ -126,7 +128,7 @@ test('a command may have more arguments or findings than fit on the stack', () =
   }
   const run = (words: readonly string[]) => () => {
     const args = Args.of(words)
-    COMMANDS.get(args.text(0))?.run?.(new Space(state), args, new ReplyWriter())
+    COMMANDS.get(args.text(0))?.run?.(new Space(state, 0, null, host), args, new ReplyWriter())
   }
   expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).not.toThrow()
   expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).not.toThrow()
@@ -177,7 +179,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
   let nowMs = 0
   fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
   const walk = (more: Partial<ProcedureState>) => () => {
-    const space = new Space({ newestFrom: () => [], ...more } as ProcedureState)
+    const space = new Space({ newestFrom: () => [], ...more } as ProcedureState, 0, null, host)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(TOO_MUCH)
@@ -204,7 +206,7 @@ test('the time of a script counts while it gets its arguments', () => {
   let nowMs = 0
   fakeClocks({ wallMs: () => (nowMs += 100), threadMs: () => nowMs })
   const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
-  const space = new Space({} as ProcedureState)
+  const space = new Space({} as ProcedureState, 0, null, host)
   const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
   expect(run).toThrow('has been stopped')
 })

@@ -1,10 +1,12 @@
 /** A server that has just started: what clients of Redis Cluster may take for the cluster. */
+
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
-import { openRedisDoor } from '../../runtime/doors/redis/door.ts'
+import { openRedisDoor } from '../../runtime/doors/redis/node-door.ts'
 import type { RedisStore } from '../../runtime/doors/redis/store.ts'
 import { ClusterView } from '../../runtime/server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
+import { host } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
 const nothing = () => {}
@@ -17,7 +19,14 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
     ...{ tellOthers: nothing, onTold: nothing, keyCount: () => null, committed: () => 0 },
   }
   const events = { onProtocolError: nothing, onBug: nothing }
-  const door = await openRedisDoor({ store, host: '127.0.0.1', port: 0, version: '1', ...events })
+  const door = await openRedisDoor({
+    store,
+    programs: host,
+    host: '127.0.0.1',
+    port: 0,
+    version: '1',
+    ...events,
+  })
   const ask = async () => {
     const wire = await RedisWire.open(door.port)
     const reply = await wire.ask('PING')

@@ -4,10 +4,10 @@ import type { WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
 import { evenSlotRanges, slotOf } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
-import { runProgram } from '../../runtime/doors/redis/program.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'
 import { carrierOver } from '../../runtime/server/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
+import { runProgram } from './program-host.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
 const INCARNATION = asIncarnation(1)

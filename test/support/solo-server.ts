@@ -2,6 +2,7 @@
  * One data server in this process, with everything in memory: the real cores and the real Redis door, without
  * coordinators.
  */
+
 import { MemoryStore } from '../../chain/memory-store.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -16,9 +17,11 @@ import {
 import { evenSlotRanges } from '../../protocol/slots.ts'
 import { LeaseClock } from '../../runtime/clock.ts'
 import type { Access } from '../../runtime/doors/redis/access.ts'
-import { type Door, openRedisDoor, type RedisDoorOptions } from '../../runtime/doors/redis/door.ts'
 import { LocalStore } from '../../runtime/doors/redis/local-store.ts'
-import { runProgram } from '../../runtime/doors/redis/program.ts'
+import { type NodeDoor, openRedisDoor, type RedisDoorOptions } from '../../runtime/doors/redis/node-door.ts'
+import { nodeRedisPorts } from '../../runtime/doors/redis/node-ports.ts'
+import { proceduresOf } from '../../runtime/doors/redis/program.ts'
+import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'
 import { carrierOver } from '../../runtime/server/outgoing.ts'
@@ -28,7 +31,7 @@ import { openTcp } from '../../transport/tcp.ts'
 
 export interface SoloServer {
   readonly server: DataServer
-  readonly door: Door
+  readonly door: NodeDoor
   /** Bugs and warnings since the start. */
   readonly bugs: readonly unknown[]
   readonly protocolErrors: { count: number }
@@ -121,13 +124,14 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
+  const programs = new ProgramHost(nodeRedisPorts)
   const server = new DataServer(
     {
       id: ID,
       incarnation: asIncarnation(1),
       clusterId: 'solo',
       fsync: 'never',
-      procedures: runProgram,
+      procedures: proceduresOf(programs),
       onReport: () => {},
       onStorageFailed: onBug,
     },
@@ -136,6 +140,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   if (options.native === undefined) server.listen(DEAF_CARRIER, null)
   else await listenOverTcp(server, options.native)
   const door = await openRedisDoor({
+    programs,
     store: new LocalStore(server),
     host: '127.0.0.1',
     port: 0,

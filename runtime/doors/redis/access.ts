@@ -1,6 +1,7 @@
 /** Logins at this door. If the cluster has no users, everybody is `default` and may do everything. */
-import type { Socket } from 'node:net'
+
 import { ANYBODY, type Principal } from '../../../protocol/access.ts'
+import type { ClientSocket } from './ports.ts'
 
 /** `busy`: the password was not checked. */
 export type LoginResult = Principal | 'refused' | 'busy'
@@ -9,7 +10,7 @@ export interface Access {
   /** The user of a new connection; null: it must log in first. */
   readonly initial: Principal | null
   /** Finds the user by the client's certificate; null: it must log in. Absent: certificates name no users. */
-  identify?(socket: Socket): Principal | null
+  identify?(socket: ClientSocket): Principal | null
   /** Checks a password. A refusal is delayed on purpose. */
   login(user: string, password: string, remote: string): Promise<LoginResult>
   /** All users, in the order of their names. */

@@ -1,5 +1,6 @@
 import type { ChangeRecord } from '../../../protocol/commands.ts'
 import { asKey, asMillis, type ChainId, type Position } from '../../../protocol/ids.ts'
+import type { EventLoop, Timer } from '../../../protocol/timers.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
 
@@ -9,6 +10,7 @@ const RETRY_MS = 500
 const ALL = asKey('')
 
 interface FeedsOptions {
+  readonly loop: EventLoop
   readonly store: RedisStore
   readonly topology: Topology
   /** Whether anybody wants the changes of this chain now. */
@@ -23,7 +25,7 @@ interface FeedsOptions {
 export class ChangeFeeds {
   readonly #options: FeedsOptions
   readonly #read = new Set<ChainId>()
-  #retry: NodeJS.Timeout | null = null
+  #retry: Timer | null = null
   #closed = false
 
   constructor(options: FeedsOptions) {
@@ -32,7 +34,7 @@ export class ChangeFeeds {
 
   close(): void {
     this.#closed = true
-    if (this.#retry !== null) clearTimeout(this.#retry)
+    this.#retry?.cancel()
   }
 
   /** Begins with the chains that are wanted now, and looks again later, because they may change. */
@@ -45,15 +47,15 @@ export class ChangeFeeds {
       this.#read.add(chain)
       this.#ask(chain, null)
     }
-    this.#retry ??= setTimeout(() => {
+    this.#retry ??= this.#options.loop.timers.after(RETRY_MS, () => {
       this.#retry = null
       this.begin()
-    }, RETRY_MS).unref()
+    })
   }
 
   /** Reads the next changes. It must not be called by the store, which allows no calls from inside. */
   #ask(chain: ChainId, after: Position | null): void {
-    const { store, topology, isWanted, onChanges, onLost } = this.#options
+    const { loop, store, topology, isWanted, onChanges, onLost } = this.#options
     const route = topology.routes.find((each) => each.chain === chain)
     const goesOn = !this.#closed && route !== undefined && isWanted(route, topology.leadsAny)
     const end = () => {
@@ -70,7 +72,7 @@ export class ChangeFeeds {
         // Nobody here will hear of the next changes of the slots that leave.
         if (result.move?.upTo === null) onLost?.(chain)
         onChanges(chain, result.changes, result.next.seq)
-        setImmediate(() => this.#ask(chain, result.next))
+        loop.nextIteration(() => this.#ask(chain, result.next))
       },
     )
   }

@@ -1,9 +1,11 @@
 /** What the door knows about a command: its arguments, where its keys are, and how it is carried out. */
+
 import type { Versioned, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { ReplyError, wrongArity } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
+import type { Scripts } from './scripts.ts'
 import type { Space } from './space.ts'
 
 type Flag =
@@ -60,7 +62,7 @@ export interface Command {
   /** Whether `run` may read more than the values of its keys, so that a replica has to run it. */
   readonly isProgram?: boolean
   /** Turns a request that only this server understands into one that all do. Null: it cannot. */
-  readonly complete?: (args: Args) => Args | null
+  readonly complete?: (args: Args, scripts: Scripts) => Args | null
 }
 
 /** A command with its arguments. */

@@ -3,7 +3,7 @@
  * trips: consecutive reads use one snapshot, and consecutive writes are on their way together, with the
  * small reads between them. Any other command waits until those before it have been answered.
  */
-import type { Socket } from 'node:net'
+
 import type { Principal } from '../../../protocol/access.ts'
 import { remoteText } from '../../../protocol/address.ts'
 import type { Key, Seq } from '../../../protocol/ids.ts'
@@ -13,6 +13,7 @@ import { ClientState } from './client-state.ts'
 import { type Command, isWrite, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
 import { MultiState } from './multi-state.ts'
+import type { ClientSocket } from './ports.ts'
 import { asOperation, runTogether, runWithoutKeys } from './program.ts'
 import { ReadRuns } from './read-runs.ts'
 import { commandOf } from './registry.ts'
@@ -53,11 +54,11 @@ export class Connection extends ClientState implements RedisSession {
   readonly remote: string
   readonly local: string
   readonly follows: boolean
-  readonly openedMs = performance.now()
+  readonly openedMs: number
   lastCommand = 'NULL'
-  lastActiveMs = performance.now()
+  lastActiveMs: number
   readonly multi = new MultiState<SessionCommand>()
-  readonly #socket: Socket
+  readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RequestReader(LIMITS)
   readonly #reads: ReadRuns
@@ -72,18 +73,21 @@ export class Connection extends ClientState implements RedisSession {
   #working = false
   #paused = false
   /** Limits the time that this connection works before others are served. */
-  readonly #slice = new Slice()
+  readonly #slice: Slice
   #resting = false
   #countedInput = 0
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
-  constructor(door: ConnectionDoor, socket: Socket, { id, follows }: { id: number; follows: boolean }) {
+  constructor(door: ConnectionDoor, socket: ClientSocket, { id, follows }: { id: number; follows: boolean }) {
     super()
     this.door = door
     this.id = id
     this.follows = follows
     this.#socket = socket
+    this.openedMs = door.ports.timers.nowMs()
+    this.lastActiveMs = this.openedMs
+    this.#slice = new Slice(door.slices)
     this.#principal = door.access.initial
     const answered = () => {
       if (!this.#working) door.wake(this)
@@ -92,12 +96,9 @@ export class Connection extends ClientState implements RedisSession {
     this.#writes = new WriteQueue(door, this, answered)
     this.remote = remoteText(socket)
     this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
-    socket.setNoDelay(true)
-    socket.setKeepAlive(true, 300_000)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => door.wake(this))
     socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
-    socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#onClose())
     this.#expectLogin()
   }
@@ -141,7 +142,7 @@ export class Connection extends ClientState implements RedisSession {
 
   /** Closes the connection in a later turn, because the caller may be in the middle of its work. */
   giveUp(reason: string): void {
-    setImmediate(() => {
+    this.door.ports.nextIteration(() => {
       if (this.#closed) return
       this.door.onProtocolError(this.remote, reason)
       this.kill()
@@ -150,7 +151,7 @@ export class Connection extends ClientState implements RedisSession {
 
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#broken !== null) return
-    this.lastActiveMs = performance.now()
+    this.lastActiveMs = this.door.ports.timers.nowMs()
     const mistake = this.lastCommand === 'NULL' ? tlsSpeakerIn(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.door.statistics.inputBytes += chunk.length
@@ -483,11 +484,11 @@ export class Connection extends ClientState implements RedisSession {
   end(): void {
     if (this.#ending) return
     this.#ending = true
-    setImmediate(() => {
+    this.door.ports.nextIteration(() => {
       // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.end()
       this.#socket.resume()
-      setTimeout(() => this.#socket.destroy(), QUIT_GRACE_MS).unref()
+      this.door.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
     })
   }
 

@@ -6,8 +6,9 @@
  * - the user, so that a made-up number is nearly always refused;
  * - the number of the scan, by which a server remembers how far it was. This only saves time.
  */
-import { createHash, randomInt } from 'node:crypto'
+import type { Rng } from '../../../client/core/events.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { sha1 } from './sha1.ts'
 
 export interface ScanPlace {
   readonly chain: ChainId
@@ -22,14 +23,16 @@ const CHAINS = 2 ** 3
 const ANCHORS = 2 ** 33
 
 const hashOf = (text: string, bound: number): number =>
-  createHash('sha1').update(text, 'latin1').digest().readUIntBE(0, 6) % bound
+  Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
 
 export class Cursors {
   readonly #owner: number
+  readonly #rng: Rng
   readonly #scans = new Map<number, { readonly cursor: string; readonly place: ScanPlace }>()
 
   /** Makes the cursors of the user with this name. */
-  constructor(owner: string) {
+  constructor(owner: string, rng: Rng) {
+    this.#rng = rng
     this.#owner = hashOf(owner, OWNERS)
   }
 
@@ -39,7 +42,7 @@ export class Cursors {
    * @param next - the key that follows `place`; null if `place` is the beginning of a chain.
    */
   add(before: string, place: ScanPlace, next: Key | null): string {
-    const scan = before === '0' ? randomInt(1, SCANS) : Number(before) % SCANS
+    const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
     const anchor = anchorOf(place.chain, next) * CHAINS + numberOf(place.chain)
     const cursor = String((anchor * OWNERS + this.#owner) * SCANS + scan)
     this.#scans.set(scan, { cursor, place })

@@ -2,18 +2,14 @@
  * The Redis door of a data server. It speaks RESP2 and RESP3, and shows the cluster as a Redis Cluster. Its
  * requests to the store take the same way as those of native clients.
  */
-import type { AddressInfo, Server, Socket } from 'node:net'
+
 import { ownerOf, type Principal } from '../../../protocol/access.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
-import { AddressCounts } from '../../../transport/address-counts.ts'
 import { HeldBytes } from '../../../transport/held-bytes.ts'
-import { listen } from '../../../transport/listen.ts'
-import { createSocketServer } from '../../../transport/socket-server.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
-import type { NodeTls } from '../../security/tls.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
 import { Channels } from './channels.ts'
 import { type Command, isWrite } from './command.ts'
@@ -24,12 +20,15 @@ import { failureText } from './failures.ts'
 import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
 import { mayStaySubscribed, refusalOf } from './permissions.ts'
+import type { ClientSocket, RedisPorts } from './ports.ts'
 import { publishAfter, runTransaction } from './program.ts'
+import type { ProgramHost } from './program-host.ts'
 import { COMMANDS } from './registry.ts'
 import { ReplyError, ReplyTooLong } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import { LIMITS, type Settings, settingsOf } from './settings.ts'
+import { Slices } from './slice.ts'
 import { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import { Strangers, type StrangersOptions } from './strangers.ts'
@@ -37,25 +36,16 @@ import { type Route, Topology } from './topology.ts'
 import { Tracking } from './tracking.ts'
 import { WritesOnWay } from './write-queue.ts'
 
-export interface RedisDoorOptions {
+export interface DoorOptions {
   readonly store: RedisStore
   readonly host: string
-  /** 0 takes a free port. */
-  readonly port: number
-  /**
-   * A second port, which shows the chains that this server follows while it leads others. 0 takes a free
-   * port. Default: null, no such port.
-   */
-  readonly replicaPort?: number | null
+  /** The host that also runs the programs of this server’s replicas. */
+  readonly programs: ProgramHost
   /** Whether to answer for keys of other servers, by asking them. Default: clients are told where to go. */
   readonly proxies?: boolean
   readonly access?: Access
-  /** Default: null, no TLS. */
-  readonly tls?: NodeTls | null
   /** Default: 10,000. One user may take half of what others leave free. */
   readonly connectionsMax?: number
-  /** Default: half of `connectionsMax`. */
-  readonly connectionsPerAddressMax?: number
   /** Default: 1000 connections that have not logged in, and 10 s for each. */
   readonly strangers?: StrangersOptions
   /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
@@ -71,7 +61,13 @@ export interface RedisDoorOptions {
   readonly onBug: (error: unknown) => void
 }
 
+/** The listener without its sockets, which node-door.ts or the simulator gives to `accept`. */
 export class Door implements ConnectionDoor {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  readonly slices: Slices
+  /** The port that clients use. Whoever listens sets it. */
+  port = 0
   readonly store: RedisStore
   readonly topology: Topology
   readonly access: Access
@@ -94,35 +90,35 @@ export class Door implements ConnectionDoor {
   readonly unread: HeldBytes
   readonly strangers: Strangers
   readonly heldReplies: HeldReplies
-  readonly #addresses: AddressCounts
   readonly #places: UserShares
   /** The user whose share each connection counts for, once it has logged in. */
   readonly #owners = new Map<Connection, string>()
-  readonly #options: RedisDoorOptions
-  readonly #server: Server
-  readonly #replicaServer: Server | null
+  readonly #options: DoorOptions
   readonly #connections = new Map<number, Connection>()
   #woken = new Set<Connection>()
   #nextId = 1
   /** Whether this server has known, at any time, which server serves each slot. */
   #knowsCluster = false
 
-  constructor(options: RedisDoorOptions) {
+  constructor(options: DoorOptions) {
     this.#options = options
+    this.host = options.programs
+    this.ports = options.programs.ports
+    this.slices = new Slices(this.ports)
     this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
     this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
-    this.#addresses = new AddressCounts(options.connectionsPerAddressMax ?? LIMITS.connectionsPerAddressMax)
     this.#places = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
     const { strangersMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
-    this.strangers = new Strangers(options.strangers ?? { countMax, timeoutMs })
+    this.strangers = new Strangers(options.strangers ?? { countMax, timeoutMs }, this.ports.timers)
     this.store = options.store
     this.topology = new Topology(options.store)
     this.access = options.access ?? OPEN_ACCESS
     this.channels = new Channels((body) => options.store.tellOthers(body))
     this.proxies = options.proxies ?? false
-    this.events = new KeyspaceEvents(options.store, this.topology, this.channels, this.proxies)
+    this.events = new KeyspaceEvents(this.ports, options.store, this.topology, this.channels, this.proxies)
     const find = (id: number) => this.#connections.get(id) ?? null
     this.tracking = new Tracking({
+      loop: this.ports,
       store: options.store,
       topology: this.topology,
       proxies: this.proxies,
@@ -135,32 +131,6 @@ export class Door implements ConnectionDoor {
     this.version = options.version
     this.onProtocolError = options.onProtocolError
     this.onBug = options.onBug
-    const createServer = (follows: boolean) =>
-      createSocketServer({
-        tls: options.tls ?? null,
-        admits: (socket) => this.#admits(socket),
-        farewell: '-ERR max number of clients reached\r\n',
-        onSocket: (socket) => this.#onSocket(socket, follows),
-      })
-    this.#server = createServer(false)
-    this.#replicaServer = (options.replicaPort ?? null) === null ? null : createServer(true)
-  }
-
-  async listen(): Promise<void> {
-    const { host, port, replicaPort } = this.#options
-    const onError = (error: Error) => this.onProtocolError('listener', error.message)
-    await listen(this.#server, { host, port }, onError)
-    if (this.#replicaServer !== null)
-      await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
-  }
-
-  get port(): number {
-    return portOf(this.#server)
-  }
-
-  /** 0 if there is no such port. */
-  get replicaPort(): number {
-    return portOf(this.#replicaServer)
   }
 
   get settings(): Settings {
@@ -177,28 +147,22 @@ export class Door implements ConnectionDoor {
   }
 
   cursorsOf(principal: Principal): Cursors {
-    const cursors = this.#cursors.get(principal) ?? new Cursors(principal.name)
+    const cursors = this.#cursors.get(principal) ?? new Cursors(principal.name, this.ports.rng)
     this.#cursors.set(principal, cursors)
     return cursors
   }
 
   wallMs(): number {
-    return Date.now()
-  }
-
-  #admits(socket: Socket): boolean {
-    this.statistics.connectionsReceived++
-    const { connectionsMax = LIMITS.connectionsMax } = this.#options
-    if (this.#connections.size < connectionsMax && this.#addresses.admits(socket)) return true
-    this.statistics.connectionsRejected++
-    return false
+    return this.ports.wallMs()
   }
 
   /**
+   * Serves a new connection; `follows`: it has come to the second port.
+   *
    * Refuses clients while a server that has just started knows no chains yet. Clients would take that for the
    * whole cluster, and some never ask again. This way they ask another server.
    */
-  #onSocket(socket: Socket, follows: boolean): void {
+  accept(socket: ClientSocket, follows: boolean): void {
     this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
     if (!this.#knowsCluster) return void socket.destroy()
     const connection = new Connection(this, socket, { id: this.#nextId++, follows })
@@ -231,7 +195,7 @@ export class Door implements ConnectionDoor {
    */
   wake(connection: Connection): void {
     if (connection.closed) return
-    if (this.#woken.size === 0) queueMicrotask(() => this.#workWoken())
+    if (this.#woken.size === 0) this.ports.afterEvent(() => this.#workWoken())
     this.#woken.add(connection)
   }
 
@@ -301,7 +265,7 @@ export class Door implements ConnectionDoor {
         const held = this.heldReplies.begin()
         const result = held.values(answer)
         // By then the connection has taken it, and counts what its client does not read.
-        setImmediate(() => held.end())
+        this.ports.nextIteration(() => held.end())
         if (result.type !== 'failure') return resolve(result)
         reject(new ReplyError(failureText(result, keysOfCommand(command)[0] ?? null, this.topology)))
       })
@@ -320,28 +284,9 @@ export class Door implements ConnectionDoor {
   }
 
   async close(): Promise<void> {
-    const closed = Promise.all(
-      [this.#server, this.#replicaServer].map(
-        (server) => server && new Promise<void>((resolve) => server.close(() => resolve())),
-      ),
-    )
     for (const connection of [...this.#connections.values()]) connection.kill()
     this.events.close()
     this.tracking.close()
-    await closed
     await this.store.close?.()
   }
-}
-
-const portOf = (server: Server | null): number => (server?.address() as AddressInfo | null)?.port ?? 0
-
-/**
- * Opens the door.
- *
- * @throws as `listen` does, `EADDRINUSE` among others.
- */
-export async function openRedisDoor(options: RedisDoorOptions): Promise<Door> {
-  const door = new Door(options)
-  await door.listen()
-  return door
 }

@@ -4,8 +4,10 @@
  * or `persist`, and one of another collection accordingly. A server that leads chains only sends the events
  * of those, so that a client that listens at all masters gets each event once.
  */
+
 import { type CollectionType, isRoot, partIn } from '../../../protocol/collections.ts'
 import type { ChangeRecord } from '../../../protocol/commands.ts'
+import type { EventLoop } from '../../../protocol/timers.ts'
 import { ChangeFeeds } from './change-feeds.ts'
 import type { Channels } from './channels.ts'
 import { inDatabase } from './databases.ts'
@@ -66,10 +68,11 @@ export class KeyspaceEvents {
   readonly #feeds: ChangeFeeds
 
   /** A door that `proxies` sends the events of all chains, and of all databases. */
-  constructor(store: RedisStore, topology: Topology, channels: Channels, proxies: boolean) {
+  constructor(loop: EventLoop, store: RedisStore, topology: Topology, channels: Channels, proxies: boolean) {
     this.#proxies = proxies
     this.#channels = channels
     this.#feeds = new ChangeFeeds({
+      loop,
       store,
       topology,
       isWanted: ({ isHead, isReader }, leadsAny) =>

@@ -3,7 +3,8 @@
  * one piece and on the newest versions; one that only reads runs at any replica, at one commit point.
  * Programs travel as the requests that clients sent.
  */
-import type { ProcedureOutcome, ProcedureState } from '../../../chain/procedures.ts'
+
+import type { ProcedureOutcome, ProcedureState, Procedures } from '../../../chain/procedures.ts'
 import { ANYBODY, type Principal } from '../../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import type { Call, Failure, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
@@ -25,17 +26,19 @@ import {
 } from '../../../protocol/programs.ts'
 import { type HeadOperation, isWrite, keysOf, type Request } from './command.ts'
 import { areaOf, DATABASES } from './databases.ts'
+import type { ProgramHost } from './program-host.ts'
 import { commandOf } from './registry.ts'
 import { ReplyError } from './reply-error.ts'
 import { type Replies, ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import { runCommand } from './run-command.ts'
+import type { Scripts } from './scripts.ts'
 import type { DoorServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
 /** The parts of a session that decide about the replies. */
-type Asker = Pick<RedisSession, 'protocol' | 'principal'>
+type Asker = Pick<RedisSession, 'protocol' | 'principal'> & { readonly door: Pick<DoorServices, 'host'> }
 
 const NOTHING_WATCHED: Watched = new Map()
 
@@ -51,8 +54,12 @@ export class Program implements Call {
   readonly user: Principal | null
   readonly watched: Watched
 
-  constructor(given: readonly Request[], { protocol, principal }: Asker, watched: Watched = NOTHING_WATCHED) {
-    const requests = completedAll(given)
+  constructor(
+    given: readonly Request[],
+    { protocol, principal, door }: Asker,
+    watched: Watched = NOTHING_WATCHED,
+  ) {
+    const requests = completedAll(given, door.host.scripts)
     const keys = keysOfAll(requests)
     this.keys = keys.length < 2 && watched.size === 0 ? keys : distinct([...keys, ...watched.keys()])
     this.requests = requests
@@ -84,10 +91,10 @@ function keysOfAll(requests: readonly Request[]): readonly Key[] {
 }
 
 /** @throws {ReplyError} the requests are too long together, now that each hash has become its script. */
-function completedAll(given: readonly Request[]): readonly Request[] {
+function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
   let bytes = 0
   return given.map((request, i) => {
-    const whole = completed(request)
+    const whole = completed(request, scripts)
     // One request alone is never refused.
     if (i > 0 && whole !== request) bytes += whole.args.byteLength
     if (bytes > LIMITS.queuedBytesMax)
@@ -98,8 +105,8 @@ function completedAll(given: readonly Request[]): readonly Request[] {
   })
 }
 
-function completed(request: Request): Request {
-  const args = request.command.complete?.(request.args) ?? null
+function completed(request: Request, scripts: Scripts): Request {
+  const args = request.command.complete?.(request.args, scripts) ?? null
   return args === null ? request : { command: commandOf(args), args }
 }
 
@@ -120,13 +127,18 @@ function readRequest(reader: FieldReader): Request {
   return { command: commandOf(args), args }
 }
 
-/** Runs a program as the host of a replica. See `Procedures`. */
-export function runProgram(call: Call, state: ProcedureState): ProcedureOutcome {
+/** Makes the function with which the replicas of a server run programs. */
+export const proceduresOf =
+  (host: ProgramHost): Procedures =>
+  (call, state) =>
+    runProgram(call, state, host)
+
+function runProgram(call: Call, state: ProcedureState, host: ProgramHost): ProcedureOutcome {
   try {
     const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
       if ((state.newest(key)?.version ?? null) !== version) return { writes: [], reply: CHANGED }
-    return runRequests(program, state)
+    return runRequests(program, state, host)
   } catch (error) {
     if (!(error instanceof ReplyError || error instanceof CodecError)) throw error
     const message = error instanceof CodecError ? `ERR no program: ${error.message}` : error.message
@@ -171,10 +183,11 @@ const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
 function runRequests(
   { requests, protocol, user }: Omit<Program, keyof Call>,
   state: ProcedureState,
+  host: ProgramHost,
 ): ProcedureOutcome {
   // A client can send a program as a write although it only reads. Its reply is then part of the entry.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
-  const space = new Space(state, isLogged ? 0 : Math.floor(Math.random() * 2 ** 32), user)
+  const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
   replies.reset(false)
   replies.protocol = protocol
   const ends: number[] = []
@@ -260,7 +273,7 @@ export function repliesOfRead(result: ReadResult, count: number): Replies | null
 export function runWithoutKeys(requests: readonly Request[], session: RedisSession): Replies {
   const { door } = session
   const state = { newest: () => null, newestFrom: () => [], seq: NO_SEQ, wallMs: asMillis(door.wallMs()) }
-  const { reply } = runProgram(new Program(requests, session), state)
+  const { reply } = runProgram(new Program(requests, session), state, door.host)
   for (const message of messagesIn(reply)) door.channels.publish(message)
   return repliesIn(decodeAnswer(reply)) ?? []
 }

@@ -1,7 +1,7 @@
 /**
  * A store with the keys of all servers. It asks other servers through a native client, which also retries.
  */
-import { randomBytes } from 'node:crypto'
+
 import type { Destination, Operation } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { createClientState } from '../../../client/core/state.ts'
@@ -21,11 +21,9 @@ import { ERRORS, type StoreError } from '../../../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
 import { slotOf } from '../../../protocol/slots.ts'
-import type { Address } from '../../../protocol/transport.ts'
-import type { Credentials } from '../../../transport/node-scram.ts'
-import { openClientTransport } from '../../../transport/open-client.ts'
-import type { TlsSource } from '../../../transport/tls-options.ts'
+import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
+import type { RedisPorts } from './ports.ts'
 import type { ReadDone, RedisStore, WriteDone } from './store.ts'
 
 const TIMEOUT_MS = 10_000
@@ -33,16 +31,14 @@ const CONNECT_TIMEOUT_MS = 5_000
 
 interface ProxyStoreOptions {
   readonly local: RedisStore
-  readonly transport: string
-  readonly cluster: string
+  readonly ports: RedisPorts
   /** Address of this server's native door; null if the transport finds servers by name. */
   readonly address: Address | null
   /**
-   * The login of a process of the cluster: this door has checked its client already. Null: none is needed.
+   * Opens the client's transport under this name. It logs in as a process of the cluster, because the
+   * listener has checked its own client already.
    */
-  readonly credentials: Credentials | null
-  /** Null: no TLS. */
-  readonly tls: TlsSource | null
+  dial(self: string, events: TransportEvents): Transport | Promise<Transport>
 }
 
 export class ProxyStore implements RedisStore {
@@ -160,22 +156,20 @@ export class ProxyStore implements RedisStore {
   }
 
   async #open(): Promise<Engine> {
-    const { address, transport, cluster, credentials, tls } = this.#options
-    const self = `client-${randomBytes(8).toString('hex')}`
+    const { address, ports, dial } = this.#options
+    const self = `client-${Buffer.from(ports.randomBytes(8)).toString('hex')}`
     const peer = address === null ? this.id : `@${addressText(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
     const state = createClientState({
       bootstrap: [peer],
-      rng: { next: Math.random },
+      rng: ports.rng,
       zone: null,
       exactlyOnce: true,
       limits: CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
     })
-    const engine = new Engine({ state, bootstrap })
-    const { events } = engine
-    const security = { ...(credentials && { credentials }), ...(tls && { tls }) }
-    const opened = await openClientTransport({ transport, self, cluster, events, ...security })
+    const engine = new Engine({ state, bootstrap, loop: ports })
+    const opened = await dial(self, engine.events)
     try {
       if (await engine.start(opened, CONNECT_TIMEOUT_MS)) return engine
       throw new Error('this server has not told of any chain')

@@ -11,10 +11,13 @@ import { type Command, fullName, type Request } from './command.ts'
 import type { Cursors } from './cursors.ts'
 import type { HeldReplies } from './held-replies.ts'
 import type { MultiState } from './multi-state.ts'
+import type { RedisPorts } from './ports.ts'
+import type { ProgramHost } from './program-host.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Replies, ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Settings } from './settings.ts'
+import type { Slices } from './slice.ts'
 import type { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
@@ -57,6 +60,9 @@ export interface RedisSession extends ClientState {
 }
 
 export interface DoorServices {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  readonly slices: Slices
   readonly store: RedisStore
   readonly topology: Topology
   readonly access: Access

@@ -6,8 +6,8 @@ import { isRoot, partsOf, type Root, rootOf, rootToBytes } from '../../../protoc
 import type { Expiry, Mutation, Versioned, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
-import { threadTimeMs } from './lua/thread-time.ts'
 import { mixed } from './numbers.ts'
+import type { ProgramHost } from './program-host.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 
 const ZERO = asMillis(0)
@@ -49,6 +49,7 @@ type Item = Versioned & { readonly key: Key }
 export class Space {
   readonly #state: ProcedureState
   readonly #seed: number
+  readonly #host: ProgramHost | null
   /** The user who has asked a Redis door; null: there is no such door, so the program cannot publish. */
   readonly user: Principal | null
   /** Messages that leave once the program has committed. */
@@ -64,10 +65,22 @@ export class Space {
   #firstCpuMs: number | null = null
 
   /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
-  constructor(state: ProcedureState, seed = 0, user: Principal | null = null) {
+  constructor(
+    state: ProcedureState,
+    seed = 0,
+    user: Principal | null = null,
+    host: ProgramHost | null = null,
+  ) {
+    this.#host = host
     this.#state = state
     this.#seed = seed
     this.user = user
+  }
+
+  /** The server that runs the program. A space of values that have been read already has none. */
+  get host(): ProgramHost {
+    if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
+    return this.#host
   }
 
   /** The version of everything that the program writes. */
@@ -96,10 +109,11 @@ export class Space {
 
   /** @throws {ProgramStopped} the program has taken too long since its first page. */
   #lookAtTime(): void {
-    const nowMs = performance.now()
+    const { ports } = this.host
+    const nowMs = ports.timers.nowMs()
     this.#firstPageAtMs ??= nowMs
     if (nowMs - this.#firstPageAtMs < WALL_MS_BEFORE_CPU) return
-    const cpuMs = threadTimeMs()
+    const cpuMs = ports.cpuMs()
     this.#firstCpuMs ??= cpuMs
     if (cpuMs - this.#firstCpuMs > CPU_MS_MAX) this.spend(Number.POSITIVE_INFINITY)
   }

@@ -1,3 +1,5 @@
+import type { Timer, Timers } from '../../../protocol/timers.ts'
+
 export interface StrangersOptions {
   /** One connection more cuts the oldest one off. */
   readonly countMax: number
@@ -8,13 +10,12 @@ export interface StrangersOptions {
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
 export class Strangers {
   readonly #options: StrangersOptions
+  readonly #timers: Timers
   /** The oldest connection comes first. */
-  readonly #waiting = new Map<
-    object,
-    { readonly cutOff: (reason: string) => void; readonly timer: NodeJS.Timeout }
-  >()
+  readonly #waiting = new Map<object, { readonly cutOff: (reason: string) => void; readonly timer: Timer }>()
 
-  constructor(options: StrangersOptions) {
+  constructor(options: StrangersOptions, timers: Timers) {
+    this.#timers = timers
     this.#options = options
   }
 
@@ -25,16 +26,15 @@ export class Strangers {
     const [oldest] = this.#waiting.keys()
     if (this.#waiting.size >= countMax && oldest !== undefined)
       this.#cutOff(oldest, 'too many connections have not logged in')
-    const timer = setTimeout(
-      () => this.#cutOff(connection, `it has not logged in within ${timeoutMs} ms`),
-      timeoutMs,
-    ).unref()
+    const timer = this.#timers.after(timeoutMs, () =>
+      this.#cutOff(connection, `it has not logged in within ${timeoutMs} ms`),
+    )
     this.#waiting.set(connection, { cutOff, timer })
   }
 
   /** Stops the timer of a connection that has logged in or closed. */
   forget(connection: object): void {
-    clearTimeout(this.#waiting.get(connection)?.timer)
+    this.#waiting.get(connection)?.timer.cancel()
     this.#waiting.delete(connection)
   }
 

@@ -1,12 +1,13 @@
 /**
  * The chains as a Redis Cluster: each head is the master of its slots, the other members are its replicas.
  */
-import { createHash } from 'node:crypto'
+
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { rangesHave, SLOT_COUNT, type SlotRange, slotOf } from '../../../protocol/slots.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { CROSS_SLOT, ReplyError, SLOT_DOWN } from './reply-error.ts'
+import { sha1 } from './sha1.ts'
 import type { RedisStore } from './store.ts'
 
 export interface Route {
@@ -144,7 +145,7 @@ export class Topology {
   /** Makes the id of a server in the Redis Cluster or, if `follows`, the id of the server's second port. */
   idOf(server: ServerId, follows = false): string {
     const name = `${this.#store.view.map.clusterId}/${server}${follows ? '/follows' : ''}`
-    return createHash('sha1').update(name).digest('hex')
+    return sha1(name)
   }
 
   /**

@@ -2,11 +2,13 @@
  * Client-side caching, as Redis has it: a client keeps what it has read, and is told when a key has changed.
  * This server remembers which connection has read which key, at which commit, and follows the changefeed.
  */
+
 import { ANYBODY, ownerOf } from '../../../protocol/access.ts'
 import { partIn } from '../../../protocol/collections.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ChangeRecord, WriteCommand } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { EventLoop } from '../../../protocol/timers.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
 import { ChangeFeeds } from './change-feeds.ts'
 import type { ClientState, TrackingMode } from './client-state.ts'
@@ -42,6 +44,7 @@ interface Reader {
 }
 
 interface TrackingOptions {
+  readonly loop: EventLoop
   readonly store: RedisStore
   readonly topology: Topology
   readonly proxies: boolean
@@ -67,10 +70,11 @@ export class Tracking {
   readonly #feeds: ChangeFeeds
   readonly #find: (id: number) => ClientState | null
 
-  constructor({ store, topology, proxies, find, bytesMax }: TrackingOptions) {
+  constructor({ loop, store, topology, proxies, find, bytesMax }: TrackingOptions) {
     this.#find = find
     this.#readBytesMax = bytesMax
     this.#feeds = new ChangeFeeds({
+      loop,
       store,
       topology,
       isWanted: ({ isReader }) => this.#clients.size > 0 && (proxies || isReader),

@@ -1,4 +1,5 @@
 /** Logins of the cluster's users at the Redis door. */
+import { Socket } from 'node:net'
 import type { Guard } from '../../security/guard.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
 
@@ -8,6 +9,7 @@ export function accessOf({ users, logins, certificates }: Omit<Guard, 'tree'>): 
     initial: null,
     ...(certificates !== null && {
       identify: (socket) => {
+        if (!(socket instanceof Socket)) return null
         const who = certificates.principalOf(socket)
         return typeof who === 'string' ? null : who
       },

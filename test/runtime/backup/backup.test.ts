@@ -1,4 +1,5 @@
 /** Backups of two chains at one server that goes on being written; and what comes of a damaged file. */
+
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, get } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -19,10 +20,10 @@ import { evenSlotRanges, slotOf } from '../../../protocol/slots.ts'
 import { backupRoute } from '../../../runtime/backup/backup-door.ts'
 import { decodeItems } from '../../../runtime/backup/format.ts'
 import { type HttpDoor, openHttpDoor } from '../../../runtime/doors/http.ts'
-import { runProgram } from '../../../runtime/doors/redis/program.ts'
 import type { DataServer } from '../../../runtime/server/data-server.ts'
 import { openDataServer } from '../../../runtime/server/open-data-server.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
+import { runProgram } from '../../support/program-host.ts'
 
 const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
 const logger = pino({ level: 'silent' })

@@ -2,6 +2,7 @@
  * Client sessions belong to the user who opened them. These tests show the answers to another user who sends
  * their numbers.
  */
+
 import { Redis } from 'ioredis'
 import { connect as connectNats } from 'nats'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -13,14 +14,15 @@ import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asRequestNumber, asServerId, asSessionId } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
 import { openNatsGateway } from '../../../runtime/doors/nats/gateway.ts'
-import { openRedisDoor } from '../../../runtime/doors/redis/door.ts'
 import { LocalStore } from '../../../runtime/doors/redis/local-store.ts'
+import { openRedisDoor } from '../../../runtime/doors/redis/node-door.ts'
 import { ProxyStore } from '../../../runtime/doors/redis/proxy-store.ts'
 import { linkProof, memberCredentials } from '../../../runtime/security/link-proof.ts'
 import { newRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
+import { host } from '../../support/program-host.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const cluster = 'sessions'
@@ -152,11 +154,21 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
     }
   }
   const store = new ProxyStore({
-    ...{ local: new Spare(solo.server), transport: 'tcp', cluster, address: solo.server.address, tls: null },
-    credentials: memberCredentials(secret),
+    local: new Spare(solo.server),
+    address: solo.server.address,
+    ports: host.ports,
+    dial: (self, events) =>
+      openClientTransport({
+        transport: 'tcp',
+        self,
+        cluster,
+        events,
+        credentials: memberCredentials(secret),
+      }),
   })
   const [onProtocolError, onBug] = [() => {}, () => {}]
   const door = await openRedisDoor({
+    programs: host,
     ...{ store, host: '127.0.0.1', port: 0, proxies: true, version: 'test', onProtocolError, onBug },
   })
   const redis = new Redis(door.port, '127.0.0.1')

@@ -1,5 +1,4 @@
 /** ACL shows the cluster's users as Redis would. The coordinators keep them; nothing here can change them. */
-import { randomBytes } from 'node:crypto'
 import { ANYBODY, type Grant, type Principal } from '../../../../protocol/access.ts'
 import { checkArity } from '../command.ts'
 import { int64 } from '../numbers.ts'
@@ -83,14 +82,14 @@ const categories: Now = ({ door }, args, reply) => {
 }
 
 /** Makes a random password, for `catenary user add --password-file -` for example. */
-const generate: Now = (_, args, reply) => {
+const generate: Now = ({ door }, args, reply) => {
   const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
       'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
     )
   const digits = Math.ceil(Number(bits) / 4)
-  reply.text(randomBytes(digits).toString('hex').slice(0, digits))
+  reply.text(Buffer.from(door.ports.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
 const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')

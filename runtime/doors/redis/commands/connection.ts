@@ -92,7 +92,7 @@ function clientName(args: Args, index: number): string {
 }
 
 function describe(session: RedisSession): string {
-  const now = performance.now()
+  const now = session.door.ports.timers.nowMs()
   const { channels, patterns, shardChannels } = session.subscriptions
   const fields: Record<string, string | number> = {
     id: session.id,

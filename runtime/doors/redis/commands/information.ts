@@ -10,21 +10,21 @@ type Fields = Readonly<Record<string, string | number>>
 const megabytes = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(2)}M`
 
 function server({ door }: RedisSession): Fields {
-  const uptime = Math.floor(process.uptime())
+  const { uptimeSeconds: uptime, os, pid, executable } = door.ports.processFacts()
   return {
     redis_version: REDIS_VERSION,
     redis_mode: 'cluster',
     catenary_version: door.version,
     catenary_server: door.store.id,
-    os: `${process.platform} ${process.arch}`,
+    os,
     arch_bits: 64,
-    process_id: process.pid,
+    process_id: pid,
     run_id: door.topology.idOf(door.store.id),
     tcp_port: door.port,
     server_time_usec: Math.floor(door.wallMs() * 1000),
     uptime_in_seconds: uptime,
     uptime_in_days: Math.floor(uptime / 86_400),
-    executable: process.execPath,
+    executable,
     config_file: '',
   }
 }
@@ -39,14 +39,14 @@ function clients({ door }: RedisSession): Fields {
   }
 }
 
-function memory(): Fields {
-  const { rss, heapUsed, heapTotal } = process.memoryUsage()
+function memory({ door }: RedisSession): Fields {
+  const { residentBytes, heapUsedBytes, heapBytes } = door.ports.processFacts()
   return {
-    used_memory: heapUsed,
-    used_memory_human: megabytes(heapUsed),
-    used_memory_rss: rss,
-    used_memory_rss_human: megabytes(rss),
-    total_system_memory: heapTotal,
+    used_memory: heapUsedBytes,
+    used_memory_human: megabytes(heapUsedBytes),
+    used_memory_rss: residentBytes,
+    used_memory_rss_human: megabytes(residentBytes),
+    total_system_memory: heapBytes,
     maxmemory: 0,
     maxmemory_human: '0B',
     maxmemory_policy: 'noeviction',
@@ -123,9 +123,9 @@ function replication(session: RedisSession): Fields {
   }
 }
 
-function cpu(): Fields {
-  const { user, system } = process.cpuUsage()
-  return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) }
+function cpu({ door }: RedisSession): Fields {
+  const { userCpuSeconds, systemCpuSeconds } = door.ports.processFacts()
+  return { used_cpu_sys: systemCpuSeconds.toFixed(6), used_cpu_user: userCpuSeconds.toFixed(6) }
 }
 
 function errorStats({ door }: RedisSession): Fields {

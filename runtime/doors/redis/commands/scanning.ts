@@ -93,7 +93,7 @@ async function* everyKey(
   prefix: string,
   routes: readonly Route[] = scannedRoutes(session),
 ): AsyncGenerator<Key> {
-  const slice = new Slice()
+  const slice = new Slice(session.door.slices)
   for (const route of routes) {
     let after: Key | null = null
     for (let more = true; more; ) {
@@ -111,7 +111,7 @@ const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.leng
 
 async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
-  const slice = new Slice()
+  const slice = new Slice(session.door.slices)
   const found: string[] = []
   let bytes = 0
   for await (const key of everyKey(session, prefixOf(pattern))) {
@@ -153,7 +153,7 @@ async function findAnchor(
   anchor: number,
 ): Promise<ScanPlace | null> {
   const { chain } = start
-  const slice = new Slice()
+  const slice = new Slice(session.door.slices)
   let { after } = start
   // The key is nearly always close, so begin with a short page.
   for (let limit = 32, more = true; more; limit = Math.min(2 * limit, PAGE_KEYS)) {
@@ -207,7 +207,7 @@ async function scan(session: RedisSession, args: Args): Promise<Answer> {
   const place = await placeOf(session, starts, { cursor, cursors })
   if (place === null) return sayPage('0', [])
   const { keys, types, next } = await someKeys(session, place, Math.min(count, PAGE_KEYS))
-  const slice = new Slice()
+  const slice = new Slice(session.door.slices)
   const shown: string[] = []
   for (const key of keys) {
     const name = nameOf(session, key)
@@ -248,14 +248,14 @@ const sayPage =
 /** Picks a random key among the first ones of a random chain. */
 async function randomKey(session: RedisSession): Promise<Answer> {
   const routes = scannedRoutes(session)
-  const start = Math.floor(Math.random() * Math.max(1, routes.length))
+  const start = Math.floor(session.door.ports.rng.next() * Math.max(1, routes.length))
   for (let i = 0; i < routes.length; i++) {
     const route = routes[(start + i) % routes.length] as Route
     const [low] = (await pageOf(session, route, null, { prefix: NO_PREFIX, limit: 1 })).keys
     if (low === undefined) continue
     const count = session.door.store.keyCount(route.chain) ?? PAGE_KEYS
     const page = await pageOf(session, route, null, { prefix: NO_PREFIX, limit: Math.min(count, PAGE_KEYS) })
-    const key = page.keys[Math.floor(Math.random() * page.keys.length)] ?? low
+    const key = page.keys[Math.floor(session.door.ports.rng.next() * page.keys.length)] ?? low
     return (reply) => reply.text(nameOf(session, key))
   }
   return (reply) => reply.null()

@@ -1,10 +1,9 @@
 /** Scripts in Lua. The head runs them in one piece, and the chain keeps what they have changed. */
+
 import type { Principal } from '../../../../protocol/access.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { type Command, isWrite, keysFrom, keysOf, takes } from '../command.ts'
-import { sharedInterpreter } from '../lua/interpreter.ts'
-import { sha1 } from '../lua/redis-library.ts'
 import { scriptFlags } from '../lua/shebang.ts'
 import { integer } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
@@ -12,17 +11,13 @@ import { ProgramStopped, ReplyError } from '../reply-error.ts'
 import { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
 import { runCommand } from '../run-command.ts'
+import type { Scripts } from '../scripts.ts'
 import type { SessionCommand } from '../session.ts'
 import type { Space } from '../space.ts'
 import { container, refusing, type Subcommands } from './container.ts'
 
 /** Finds the command that a request names; null if there is none. */
 type Find = (args: Args) => Command | null
-
-/** Memory for the texts of the scripts that this process knows by their hash. */
-const KNOWN_BYTES_MAX = 64 * 1024 * 1024
-/** Memory for a known script besides its text; an estimate. */
-const SCRIPT_BYTES = 256
 
 /** Steps of a script that take as long as it takes to find an item. */
 const STEPS_PER_LOOKUP = 400
@@ -34,35 +29,8 @@ const [LONG_MS, COST_OF_LONG] = [100, 150_000]
 /** A shorter script costs at least this number of lookups for each millisecond. */
 const COST_OF_MS = 600
 
-/** The texts of scripts by the SHA-1 of each, the oldest first, and the other way round. */
-const sources = new Map<string, string>()
-const hashes = new Map<string, string>()
-let knownBytes = 0
 /** The replies to the commands of the script that runs. */
 const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
-
-/** Keeps the text of a script, so that it can be called by its hash. */
-function remember(source: string): string {
-  const known = hashes.get(source)
-  if (known !== undefined) return known
-  const hash = sha1(Buffer.from(source, 'latin1'))
-  sources.set(hash, source)
-  hashes.set(source, hash)
-  knownBytes += source.length + SCRIPT_BYTES
-  for (const [oldest, text] of sources) {
-    if (knownBytes <= KNOWN_BYTES_MAX) break
-    sources.delete(oldest)
-    hashes.delete(text)
-    knownBytes -= text.length + SCRIPT_BYTES
-  }
-  return hash
-}
-
-function forgetAll(): void {
-  sources.clear()
-  hashes.clear()
-  knownBytes = 0
-}
 
 /** The keys that a script was given. @throws {ReplyError} their number is wrong. */
 function keysGiven(args: Args): Key[] {
@@ -81,9 +49,10 @@ function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Ar
 }
 
 function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
-  const startedAtMs = performance.now()
+  const { ports, scripts } = space.host
+  const startedAtMs = ports.timers.nowMs()
   const source = args.text(1)
-  remember(source)
+  scripts.remember(source)
   const given = keysGiven(args)
   const allowed = new Set(given)
   const { area } = args
@@ -104,7 +73,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
     request.area = area
     return mayRun(space.user, find(request), request)
   }
-  const lua = sharedInterpreter()
+  const lua = scripts.interpreter
   const words = args.texts(3)
   const { cost } = space
   try {
@@ -112,7 +81,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
     lua.run(script, call, reply)
   } finally {
     space.spend(lua.stepsUsed / STEPS_PER_LOOKUP)
-    const tookMs = performance.now() - startedAtMs
+    const tookMs = ports.timers.nowMs() - startedAtMs
     space.spend(Math.max(0, cost + (tookMs > LONG_MS ? COST_OF_LONG : tookMs * COST_OF_MS) - space.cost))
   }
 }
@@ -161,7 +130,9 @@ function evaluation(name: string, find: Find): Command {
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysGiven,
     isProgram: true,
-    ...(isHash && { complete: (args: Args) => asEval(args, sources.get(args.lower(1)), isReadOnly) }),
+    ...(isHash && {
+      complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
+    }),
     run: (space, args, reply) => {
       // Only a hash that nobody knows has not been replaced.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
@@ -173,25 +144,26 @@ function evaluation(name: string, find: Find): Command {
 const SCRIPT: Subcommands = {
   load: {
     arity: 3,
-    now: (_, args, reply) => {
+    now: ({ door }, args, reply) => {
       const source = args.text(2)
-      sharedInterpreter().load(source)
-      reply.text(remember(source))
+      door.host.scripts.interpreter.load(source)
+      reply.text(door.host.scripts.remember(source))
     },
   },
   exists: {
     arity: -3,
-    now: (_, args, reply) => {
+    now: ({ door }, args, reply) => {
       reply.array(args.count - 2)
-      for (let i = 2; i < args.count; i++) reply.integer(sources.has(args.lower(i)) ? 1 : 0)
+      for (let i = 2; i < args.count; i++)
+        reply.integer(door.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
     },
   },
   flush: {
     arity: -2,
-    now: (_, args, reply) => {
+    now: ({ door }, args, reply) => {
       if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
         throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
-      forgetAll()
+      door.host.scripts.forgetAll()
       reply.ok()
     },
   },

@@ -76,11 +76,11 @@ const SLOWLOG: Subcommands = {
 const LONGEST_SLEEP_S = 10
 
 /** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
-async function debug(_: RedisSession, args: Args) {
+async function debug({ door }: RedisSession, args: Args) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
     const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, toFloat(args.text(2)) || 0))
-    await new Promise((resolve) => setTimeout(resolve, seconds * 1000))
+    await new Promise<void>((resolve) => door.ports.timers.after(seconds * 1000, resolve))
   } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
   return (reply: ReplyWriter) => reply.ok()
 }

@@ -42,11 +42,11 @@ async function exec(session: RedisSession): Promise<Answer> {
     if (replies === null) return reply.nullArray()
     const made = replies.values()
     reply.array(calls.length)
-    const [startedAtMs, begun] = [performance.now(), reply.length]
+    const [startedAtMs, begun] = [door.ports.timers.nowMs(), reply.length]
     for (const { command, args } of calls)
       door.answer(reply, () => {
         if (command.now === undefined) reply.relay(made.next().value)
-        else if (command.name === 'script' && performance.now() - startedAtMs > LOADING_MS_MAX)
+        else if (command.name === 'script' && door.ports.timers.nowMs() - startedAtMs > LOADING_MS_MAX)
           throw new ReplyError('ERR this transaction loads too many scripts at once')
         else if (reply.length - begun > LIMITS.outputBytesMax)
           throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)

@@ -1,5 +1,7 @@
 /** A Lua in which scripts run one after the other. None of them leaves anything behind for the next. */
+
 import type { ReplyWriter } from '../reply-writer.ts'
+import { sha1 } from '../sha1.ts'
 import { baseLibraries, openBase } from './base-library.ts'
 import { bitLibrary } from './bit.ts'
 import { jsonLibrary } from './cjson.ts'
@@ -7,7 +9,7 @@ import { messagePackLibrary } from './cmsgpack.ts'
 import { addLibraries, type Library } from './library.ts'
 import { LuaToReply } from './lua-to-reply.ts'
 import { type Bounds, GLOBALS, Machine, REGISTRY, ScriptStopped, TYPE } from './machine.ts'
-import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger, sha1 } from './redis-library.ts'
+import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger } from './redis-library.ts'
 import { pushField } from './reply-to-lua.ts'
 import { SealedTables } from './sealed-tables.ts'
 import { withoutShebang } from './shebang.ts'

@@ -146,11 +146,6 @@ function refuseManyJumps(source: string): void {
       )
 }
 
-let shared: Interpreter | null = null
-
-/** One interpreter serves all clients of this process, one script after the other. */
-export const sharedInterpreter = (): Interpreter => (shared ??= new Interpreter())
-
 /** Lua gives up without memory, and V8 throws the others when functions are nested too deeply. */
 function whyStopped(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptStopped('ERR not enough memory')

@@ -1,8 +1,9 @@
 /** `redis.call` and the other functions of the table `redis`, and `math.random`, which Redis has replaced. */
-import { createHash } from 'node:crypto'
+
 import { printNumber } from '../numbers.ts'
 import { Args } from '../request-reader.ts'
 import { REDIS_VERSION } from '../settings.ts'
+import { sha1 } from '../sha1.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 import { Random } from './random.ts'
@@ -237,5 +238,3 @@ export class RedisLibrary {
     return 1
   }
 }
-
-export const sha1 = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex')
