@@ -27,10 +27,14 @@ export type Watched = ReadonlyMap<Key, Seq | null>
  */
 const writer = new FieldWriter()
 
+/** The first byte of a program holds the version of RESP in its lowest bits, and options above them. */
+const [PROTOCOL, REPORTS_KEYS] = [0b11, 0b100]
+
 /**
  * Makes a procedure of requests.
  *
  * @param options.keys - all that they name. They must belong to one chain.
+ * @param options.reportsKeys - whether the answer names the keys that were read and changed.
  * @param options.grants - the rights of the user for whom a Redis door asks. Absent: there is no such door,
  * so the program cannot publish.
  */
@@ -40,12 +44,13 @@ export function encodeProgram(
     readonly keys: readonly Key[]
     readonly protocol: 2 | 3
     readonly watched: Watched
+    readonly reportsKeys?: boolean
     readonly grants?: readonly Grant[] | undefined
   },
 ): Call {
-  const { keys, protocol, watched, grants } = options
+  const { keys, protocol, watched, reportsKeys, grants } = options
   writer.begin()
-  writer.byte(protocol)
+  writer.byte(protocol | (reportsKeys ? REPORTS_KEYS : 0))
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
     writer.count(version ?? 0)
@@ -71,6 +76,12 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
   to.bytes(buffer.subarray(first, ends[count - 1] ?? first))
 }
 
+/** Reads the first byte of a program. */
+export function readOptions(reader: FieldReader): { protocol: 2 | 3; reportsKeys: boolean } {
+  const byte = reader.byte()
+  return { protocol: (byte & PROTOCOL) === 3 ? 3 : 2, reportsKeys: (byte & REPORTS_KEYS) !== 0 }
+}
+
 /** Reads the rights at the end of a program. @returns null if there are none. */
 export function readGrants(reader: FieldReader): readonly Grant[] | null {
   if (reader.done) return null
@@ -81,8 +92,8 @@ export function readGrants(reader: FieldReader): readonly Grant[] | null {
   })
 }
 
-/** The first byte of an answer. After `messages`, messages for subscribers precede another answer. */
-const KIND = { changed: 0, replies: 1, refused: 2, reply: 3, messages: 4 } as const
+/** The first byte of an answer. `messages` and `keys` precede another answer, in this order. */
+const KIND = { changed: 0, replies: 1, refused: 2, reply: 3, messages: 4, keys: 5 } as const
 
 export type ProgramAnswer =
   /** A watched key had changed, so nothing was done. */
@@ -91,6 +102,15 @@ export type ProgramAnswer =
   | { readonly type: 'refused'; readonly reason: Uint8Array }
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
+
+/** What a program has done, as far as others than its client have to know. */
+export interface ProgramEffects {
+  /** Messages for subscribers. */
+  readonly messages: readonly Uint8Array[]
+  /** The keys that it has read, and those that it has changed. Both are empty unless they were asked for. */
+  readonly read: readonly Key[]
+  readonly changed: readonly Key[]
+}
 
 export const CHANGED = Uint8Array.of(KIND.changed)
 
@@ -123,18 +143,33 @@ export function withMessages(answer: Uint8Array, messages: readonly Uint8Array[]
   return writer.end()
 }
 
-/** Divides an answer into the messages that the program has published, and the rest. */
-function divided(answer: Uint8Array): {
-  readonly messages: readonly Uint8Array[]
-  readonly rest: Uint8Array
-} {
-  if (answer[0] !== KIND.messages) return { messages: [], rest: answer }
-  const reader = new FieldReader(answer.subarray(1))
-  return { messages: reader.list((from) => from.bytes()), rest: reader.bytes() }
+/** Adds to an answer which keys the program has read and changed. */
+export function withKeys(answer: Uint8Array, read: readonly Key[], changed: readonly Key[]): Uint8Array {
+  writer.begin()
+  writer.byte(KIND.keys)
+  for (const keys of [read, changed]) writer.list(keys, (_, key) => writer.key(key))
+  writer.bytes(answer)
+  return writer.end()
 }
 
-/** Returns the messages that a program has published. */
-export const messagesIn = (answer: Uint8Array): readonly Uint8Array[] => divided(answer).messages
+const NONE = [] as const
+
+/** Divides an answer into the effects of the program, and the rest. */
+function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Array } {
+  const kind = answer[0]
+  if (kind !== KIND.messages && kind !== KIND.keys)
+    return { messages: NONE, read: NONE, changed: NONE, rest: answer }
+  const reader = new FieldReader(answer.subarray(1))
+  if (kind === KIND.keys) {
+    const [read, changed] = [reader.list((from) => from.key()), reader.list((from) => from.key())]
+    return { messages: NONE, read, changed, rest: reader.bytes() }
+  }
+  const messages = reader.list((from) => from.bytes())
+  const { read, changed, rest } = divided(reader.bytes())
+  return { messages, read, changed, rest }
+}
+
+export const effectsIn = (answer: Uint8Array): ProgramEffects => divided(answer)
 
 /** Finds the answer to a program in the result of its procedure. The store has not refused it. */
 export const programAnswerOf = (result: WriteResult | ReadResult): ProgramAnswer =>

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ANYBODY, type Principal } from '../../protocol/access.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
-import { messagesIn } from '../../protocol/programs.ts'
+import { effectsIn } from '../../protocol/programs.ts'
 import { messageBytes } from '../../runtime/doors/redis/channels.ts'
 import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
@@ -154,9 +154,9 @@ describe('messages of scripts', () => {
       return runProgram({ type, keys, procedure }, state).reply
     }
     const message = messageBytes('channels', 'told', Buffer.from('news'))
-    expect(messagesIn(run(ANYBODY))).toEqual([message])
+    expect(effectsIn(run(ANYBODY)).messages).toEqual([message])
     // A native client has no channels. It is told so.
-    expect(messagesIn(run(null))).toEqual([])
+    expect(effectsIn(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')
   })
 })

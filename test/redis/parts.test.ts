@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { decodeClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
-import type { ClientState } from '../../runtime/doors/redis/client-state.ts'
-import type { HeadOperation } from '../../runtime/doors/redis/command.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import { addDecimals, toInt64 } from '../../runtime/doors/redis/numbers.ts'
+import { Pipeline } from '../../runtime/doors/redis/pipeline.ts'
 import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
 import { Args, RequestReader, splitLine } from '../../runtime/doors/redis/request-reader.ts'
-import { type QueueDoor, WriteQueue, WritesOnWay } from '../../runtime/doors/redis/write-queue.ts'
+import type { RedisSession } from '../../runtime/doors/redis/session.ts'
+import { WritesOnWay } from '../../runtime/doors/redis/writes-on-way.ts'
 import { host } from '../support/program-host.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
@@ -118,17 +118,15 @@ test('a program travels in a message with others, and is then encoded', () => {
 
 test('however many connections a user has, his writes leave room for those of others', () => {
   // Nothing is ever answered.
-  const door = { store: { write: () => {} }, writesOnWay: new WritesOnWay() } as unknown as QueueDoor
-  const command = { type: 'delete', key: asKey('k'), condition: null } as const
-  const operation: HeadOperation = { command, show: () => true }
-  const [chain, args] = [asChainId('c0'), Args.of(['DEL', 'k'])]
+  const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
+  const door = { store: { write: () => {} }, writesOnWay: new WritesOnWay(), routeFor }
+  const args = Args.of(['SET', 'k', 'v'])
   const fill = (name: string, connections: number): number => {
-    const user = { name, member: false, grants: [] }
+    const session = { door, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
     for (let i = 0; i < connections; i++) {
-      const queue = new WriteQueue(door, { principal: user } as unknown as ClientState, () => {})
-      for (; queue.takes(chain, operation); count++)
-        queue.add(commandOf(args), args, operation, { chain, key: command.key })
+      const pipeline = new Pipeline(session as unknown as RedisSession, () => {})
+      while (pipeline.add(commandOf(args), args)) count++
     }
     return count
   }

@@ -1,6 +1,6 @@
 import { createClient } from 'redis'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
+import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -92,6 +92,54 @@ describe('the same messages as from Redis 7', () => {
     expect(await story(solo.door.port, protocol, ...options)).toEqual(
       await story(real.port, protocol, ...options),
     )
+  })
+})
+
+/** Returns the keys of which a client is told that has sent these requests, when `changed` are set. */
+async function toldAfter(
+  port: number,
+  mode: string,
+  requests: string[][],
+  changed: string[],
+): Promise<string[]> {
+  const [reader, writer] = [await RedisWire.open(port), await RedisWire.open(port)]
+  await writer.ask('MSET', 'a', '1', 'b', '1', END, '1')
+  await reader.ask('HELLO', '3')
+  await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
+  await vi.waitFor(() => expect(port === real.port || solo.door.tracking.isReady).toBe(true))
+  const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', END], ['ECHO', 'all sent']]
+  reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
+  const heard: string[] = []
+  while (!heard.at(-1)?.includes('all sent')) heard.push(await reader.reply())
+  for (const key of [...changed, END]) await writer.ask('SET', key, '2')
+  while (!heard.at(-1)?.includes(END)) heard.push(await reader.reply())
+  for (const wire of [reader, writer]) wire.close()
+  return ['a', 'b'].filter((key) => heard.some((text) => text.startsWith('>') && text.includes(`\n${key}\r`)))
+}
+
+const CACHING = ['CLIENT', 'CACHING', 'YES']
+const words = (text: string) => text.split(', ').map((request) => request.split(' '))
+const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
+
+describe('every way to read is tracked, as by Redis 7', () => {
+  test.each([
+    ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', 'a b'],
+    [
+      'CLIENT CACHING inside the transaction',
+      'OPTIN',
+      'MULTI, CLIENT CACHING YES, GET a, EXEC, GET b',
+      'a b',
+    ],
+    ['CLIENT CACHING NO', 'OPTOUT', 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a', 'a b'],
+    ['CLIENT CACHING NO before an error', 'OPTOUT', 'CLIENT CACHING NO, NONSENSE, GET a', 'a b'],
+    ['a transaction that writes', 'OPTOUT', 'MULTI, SET b 3, STRLEN a, EXEC', 'a b'],
+    ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', ''],
+    ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, 'a b'],
+    ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, 'a b'],
+    ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', 'a b'],
+  ])('%s', async (_, mode, requests, changed) => {
+    for (const port of [real.port, solo.door.port])
+      expect(await toldAfter(port, mode, words(requests), changed.split(' ').filter(Boolean))).toEqual(['a'])
   })
 })
 

@@ -1,6 +1,4 @@
 /** What the door knows about a command: its arguments, where its keys are, and how it is carried out. */
-
-import type { Versioned, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { ReplyError, wrongArity } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
@@ -22,22 +20,10 @@ type Flag =
   | 'movablekeys'
   | 'allow_busy'
 
-/** Carries out a write whose arguments have been read, on a snapshot of the keys. Throws `ReplyError`. */
-export type Steps = (space: Space, reply: ReplyWriter) => void
-
-/** A write that the head of the chain carries out at once, and how its result is shown to the client. */
-export interface HeadOperation {
-  readonly command: WriteCommand
-  /** Writes the reply. Throws `ReplyError`. */
-  show(result: WriteResult, reply: ReplyWriter): void
-  /** Does the write if the head refuses it. Only writes of this kind may follow it before it is answered. */
-  readonly ifRefused?: Steps
-}
-
 /** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
 export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
-/** A command as a replica knows it. It has at most one of `show`, `plan` and `run`. */
+/** A command as a replica knows it. */
 export interface Command {
   readonly name: string
   /** Number of arguments, the name included; negative: at least so many. */
@@ -50,17 +36,8 @@ export interface Command {
   readonly group: string
   readonly summary: string
   readonly subcommands?: readonly string[]
-  /** Writes the reply of a command that reads one key. */
-  readonly show?: (value: Versioned | null, reply: ReplyWriter, wallMs: number) => void
-  /**
-   * Reads the arguments of a write, and chooses how to do it. An operation of the chain is the fast way: it
-   * needs no program. Steps are for arguments that no such operation can express. Throws `ReplyError`.
-   */
-  readonly plan?: (args: Args, wallMs: number) => HeadOperation | Steps
-  /** Carries the command out on a snapshot. It may run several times. */
+  /** Carries the command out on a snapshot, perhaps several times. Absent: it is no command on keys. */
   readonly run?: Run
-  /** Whether `run` may read more than the values of its keys, so that a replica has to run it. */
-  readonly isProgram?: boolean
   /** Turns a request that only this server understands into one that all do. Null: it cannot. */
   readonly complete?: (args: Args, scripts: Scripts) => Args | null
 }

@@ -1,38 +1,33 @@
 /**
- * One connection. Its requests take effect one after the other, as in Redis, but share the chain's round
- * trips: consecutive reads use one snapshot, and consecutive writes are on their way together, with the
- * small reads between them. Any other command waits until those before it have been answered.
+ * One connection. Its requests take effect one after the other, as in Redis. Commands on keys go through its
+ * pipeline. Any other command waits until those before it have been answered.
  */
 
 import type { Principal } from '../../../protocol/access.ts'
 import { remoteText } from '../../../protocol/address.ts'
-import type { Key, Seq } from '../../../protocol/ids.ts'
 import type { HeldBytes } from '../../../transport/held-bytes.ts'
 import { tlsSpeakerIn } from '../../../transport/tls-mistakes.ts'
 import { ClientState } from './client-state.ts'
-import { type Command, isWrite, keysOf } from './command.ts'
+import { type Command, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
 import { MultiState } from './multi-state.ts'
+import { Pipeline } from './pipeline.ts'
 import type { ClientSocket } from './ports.ts'
-import { asOperation, runTogether, runWithoutKeys } from './program.ts'
-import { ReadRuns } from './read-runs.ts'
 import { commandOf } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
-import type { Answer, RedisSession, SessionCommand } from './session.ts'
+import type { Answer, DoorServices, RedisSession, SessionCommand } from './session.ts'
 import { isTask, refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Slice } from './slice.ts'
 import type { Strangers } from './strangers.ts'
-import { isTracked } from './tracking.ts'
-import { type FallenBack, type QueueDoor, WriteQueue } from './write-queue.ts'
 
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a door that a connection needs, besides those that commands may use. */
-export interface ConnectionDoor extends QueueDoor {
+export interface ConnectionDoor extends DoorServices {
   /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
   readonly reply: ReplyWriter
   readonly strangers: Strangers
@@ -58,11 +53,10 @@ export class Connection extends ClientState implements RedisSession {
   lastCommand = 'NULL'
   lastActiveMs: number
   readonly multi = new MultiState<SessionCommand>()
+  readonly pipeline: Pipeline
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RequestReader(LIMITS)
-  readonly #reads: ReadRuns
-  readonly #writes: WriteQueue
   #task = false
   #answer: Answer | null = null
   /** The next request, while it waits for those before it. */
@@ -89,11 +83,9 @@ export class Connection extends ClientState implements RedisSession {
     this.lastActiveMs = this.openedMs
     this.#slice = new Slice(door.slices)
     this.#principal = door.access.initial
-    const answered = () => {
+    this.pipeline = new Pipeline(this, () => {
       if (!this.#working) door.wake(this)
-    }
-    this.#reads = new ReadRuns(this, answered, this.#slice)
-    this.#writes = new WriteQueue(door, this, answered)
+    })
     this.remote = remoteText(socket)
     this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
@@ -164,8 +156,7 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#closed) return
     this.#closed = true
     this.door.strangers.forget(this)
-    this.#reads.clear()
-    this.#writes.clear()
+    this.pipeline.clear()
     this.#held = null
     this.multi.clear()
     this.door.inputBytes -= this.#countedInput
@@ -196,18 +187,16 @@ export class Connection extends ClientState implements RedisSession {
       if (reply.length > LIMITS.flushBytes) this.#flush(reply)
       if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // until `drain`
       if (this.#slice.isOver) return this.#rest()
-      if (this.#reads.hasMore || this.#writes.hasMore) continue
+      if (this.pipeline.hasMore) continue
       const args = this.#held ?? this.#next()
       if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
       if (args === null) {
-        if (this.#reads.isGrowing) this.#reads.close()
-        else return this.#endIfBroken(reply)
+        if (!this.pipeline.close()) return this.#endIfBroken(reply)
       } else if (this.#take(args, reply)) {
         this.#held = null
       } else {
         this.#held = args === this.#held ? args : args.keep()
-        if (!this.#reads.isGrowing) return
-        this.#reads.close()
+        if (!this.pipeline.close()) return
       }
     }
   }
@@ -224,8 +213,8 @@ export class Connection extends ClientState implements RedisSession {
   /** Leaves out one reply after CLIENT REPLY SKIP. @returns false if that reply is not known yet. */
   #skip(reply: ReplyWriter): boolean {
     if (this.#replies !== 'all-but-next') return true
-    this.#reads.close()
-    if (this.#reads.hasMore) return true
+    this.pipeline.close()
+    if (this.pipeline.hasMore) return true
     if (!this.#isIdle) return false
     reply.rewind(0)
     this.#replies = 'all'
@@ -271,7 +260,7 @@ export class Connection extends ClientState implements RedisSession {
 
   /** Whether no request is being carried out. */
   get #isIdle(): boolean {
-    return this.#reads.isEmpty && this.#writes.isEmpty && !this.#task
+    return this.pipeline.isEmpty && !this.#task
   }
 
   /** Writes the known replies, and asks the store. @returns false if the next request has to wait. */
@@ -283,10 +272,7 @@ export class Connection extends ClientState implements RedisSession {
       reply.protocol = this.protocol
       answer(reply)
     }
-    if (this.#task) return false
-    const fallen = this.#writes.advance(reply)
-    if (fallen !== null) this.#start(this.#asProgram(fallen))
-    return !this.#task && this.#reads.advance(reply)
+    return !this.#task && this.pipeline.advance(reply)
   }
 
   /** Carries out a request or sends it on its way. @returns false if it has to wait for those before it. */
@@ -301,29 +287,30 @@ export class Connection extends ClientState implements RedisSession {
       const done =
         command.now !== undefined || command.task !== undefined
           ? this.#alone(command, args, reply)
-          : this.#store(command, args, reply)
-      if (done) this.door.statistics.commands++
-      if (done && this.lastCommand !== command.name) this.lastCommand = command.name
-      if (done && this.caching !== null && command.name !== 'client') this.caching = null
-      return done
+          : this.pipeline.add(command, args)
+      if (!done) return false
+      if (this.lastCommand !== command.name) this.lastCommand = command.name
+      return this.#taken(command.name === 'client')
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
-      if (!this.#isIdle) return this.#redirectBehindWrites(error)
+      const { message } = error
+      if (!this.#isIdle)
+        return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
       if (isBrowsers(args)) {
         this.door.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
         this.kill()
         return true
       }
       if (!atOnce) this.multi.spoil()
-      this.door.statistics.commands++
-      this.door.refuse(reply, error.message)
-      return true
+      this.door.refuse(reply, message)
+      return this.#taken(false)
     }
   }
 
-  #redirectBehindWrites({ message }: ReplyError): boolean {
-    if (!message.startsWith('MOVED ') || !this.#writes.refuseNext(message)) return false
+  /** Counts a request. CLIENT CACHING holds for the next request other than CLIENT, or its transaction. */
+  #taken(isClient: boolean): true {
     this.door.statistics.commands++
+    if (!isClient && !this.multi.isOpen) this.caching = null
     return true
   }
 
@@ -368,60 +355,6 @@ export class Connection extends ClientState implements RedisSession {
       if (error instanceof ReplyError) end((reply) => this.door.refuse(reply, error.message))
       else this.door.onBug(error)
     })
-  }
-
-  /** Sends a command to the store, unless it names no key. */
-  #store(command: Command, args: Args, reply: ReplyWriter): boolean {
-    const keys = keysOf(command, args)
-    if (keys.length > 0)
-      return isWrite(command) ? this.#write(command, args, keys) : this.#read(command, args, keys)
-    if (!this.#isIdle) return false
-    for (const made of runWithoutKeys([{ command, args }], this)) reply.relay(made)
-    return true
-  }
-
-  #read(command: Command, args: Args, keys: Key[]): boolean {
-    if (!this.#writes.isEmpty) return this.#readBehindWrites(command, args, keys)
-    const { chain } = this.door.routeFor(this, command, keys)
-    const isCached = this.tracking !== null && isTracked(this)
-    const onShown = isCached ? (at: Seq) => this.door.tracking.note(this, chain, keys, at) : null
-    return this.#reads.add({ command, args, chain, keys, onShown })
-  }
-
-  /**
-   * Lets the head carry out a small read in its place among the writes. If it waited for them, the writes
-   * behind it would wait, too: an application that shares one connection would get one write per round trip.
-   */
-  #readBehindWrites(command: Command, args: Args, keys: readonly Key[]): boolean {
-    if (command.show === undefined || command.isProgram === true || this.tracking !== null) return false
-    if (this.#writes.readsInRow >= LIMITS.readsBehindWriteMax) return false
-    const { store, statistics, topology } = this.door
-    const { chain, isHead } = this.door.routeFor(this, command, keys)
-    // This client writes here, so it takes this server for the master: its map is old.
-    if (!isHead && !this.readOnly && !this.door.proxies)
-      throw new ReplyError(topology.redirection(keys[0] as Key))
-    const bytes = store.sizeAtHead(chain, keys[0] as Key)
-    if (bytes === null || bytes > LIMITS.bytesBehindWriteMax || !this.#write(command, args, keys))
-      return false
-    if (bytes < 0) statistics.misses++
-    else statistics.hits++
-    return true
-  }
-
-  #write(command: Command, args: Args, keys: readonly Key[]): boolean {
-    if (!this.#reads.isEmpty) return false
-    const { chain } = this.door.routeFor(this, command, keys)
-    const plan = command.plan?.(args, this.door.wallMs())
-    const operation = typeof plan === 'object' ? plan : asOperation({ command, args }, this)
-    if (!this.#writes.takes(chain, operation)) return false
-    this.#writes.add(command, args, operation, { chain, key: keys[0] as Key })
-    return true
-  }
-
-  /** Runs a command by itself, as a program. */
-  async #asProgram({ command, args, chain }: FallenBack): Promise<Answer> {
-    const [made] = (await runTogether(this, chain, [{ command, args }])) ?? []
-    return (reply) => this.door.answer(reply, () => reply.relay(made))
   }
 
   #flush(reply: ReplyWriter): void {

@@ -21,7 +21,6 @@ import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
 import { mayStaySubscribed, refusalOf } from './permissions.ts'
 import type { ClientSocket, RedisPorts } from './ports.ts'
-import { publishAfter, runTransaction } from './program.ts'
 import type { ProgramHost } from './program-host.ts'
 import { COMMANDS } from './registry.ts'
 import { ReplyError, ReplyTooLong } from './reply-error.ts'
@@ -34,7 +33,7 @@ import type { RedisStore } from './store.ts'
 import { Strangers, type StrangersOptions } from './strangers.ts'
 import { type Route, Topology } from './topology.ts'
 import { Tracking } from './tracking.ts'
-import { WritesOnWay } from './write-queue.ts'
+import { WritesOnWay } from './writes-on-way.ts'
 
 export interface DoorOptions {
   readonly store: RedisStore
@@ -76,7 +75,6 @@ export class Door implements ConnectionDoor {
   readonly version: string
   readonly proxies: boolean
   readonly commands = COMMANDS
-  readonly runTransaction = runTransaction
   readonly reply = new ReplyWriter()
   inputBytes = 0
   readonly onProtocolError: (remote: string, reason: string) => void
@@ -276,7 +274,6 @@ export class Door implements ConnectionDoor {
     this.store.startTurn()
     return new Promise((resolve, reject) => {
       this.store.write(chain, command, (result) => {
-        publishAfter(command, result, this)
         if (result.type !== 'failure') return resolve(result)
         reject(new ReplyError(failureText(result, keysOfCommand(command)[0] ?? null, this.topology)))
       })

@@ -9,9 +9,6 @@ const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS] = [13, 10, 36, 58, 42, 48, 45]
 
 type Field = string | number | readonly string[]
 
-/** The replies that a program has made, one for each of its requests. */
-export type Replies = readonly Uint8Array[]
-
 export class ReplyWriter {
   /** RESP version that the client has asked for. */
   protocol: 2 | 3 = 2

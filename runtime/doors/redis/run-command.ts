@@ -1,6 +1,6 @@
-/** Runs one command of a transaction or a script on a snapshot of the keys. */
-import { type HeadOperation, keyAt, type Request, type Steps } from './command.ts'
-import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
+/** Runs one command on a snapshot of the keys, whether a client has sent it or a script has called it. */
+import { keysOf, type Request } from './command.ts'
+import { ProgramStopped, ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
 
@@ -29,18 +29,9 @@ const ARGUMENTS_PER_LOOKUP = 4
 function runOn(space: Space, { command, args }: Request, reply: ReplyWriter): void {
   space.spend(args.count / ARGUMENTS_PER_LOOKUP)
   space.spendBytes(args.byteLength)
-  if (command.plan !== undefined) carryOut(command.plan(args, space.wallMs), space, reply)
-  else if (command.run !== undefined) command.run(space, args, reply)
-  else if (command.show !== undefined) {
-    const key = keyAt(args, 1)
-    command.show(command.group === 'string' ? space.get(key) : space.item(key), reply, space.wallMs)
-  } else throw new ReplyError('ERR Command not allowed inside a transaction')
-}
-
-function carryOut(plan: HeadOperation | Steps, space: Space, reply: ReplyWriter): void {
-  if (typeof plan === 'function') return plan(space, reply)
-  const result = space.apply(plan.command)
-  if (result.type === 'refused' && result.code === 'WRONG_TYPE') throw new ReplyError(WRONG_TYPE)
-  if (result.type === 'refused' && plan.ifRefused !== undefined) plan.ifRefused(space, reply)
-  else plan.show(result, reply)
+  if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
+  // The keys of a script count when its commands read them.
+  if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
+    for (const key of keysOf(command, args)) space.read.add(key)
+  command.run(space, args, reply)
 }

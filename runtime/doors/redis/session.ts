@@ -2,8 +2,8 @@
 
 import type { Principal } from '../../../protocol/access.ts'
 import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
-import type { Watched } from '../../../protocol/programs.ts'
+import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
+import type { ProgramEffects, Watched } from '../../../protocol/programs.ts'
 import type { Access } from './access.ts'
 import type { Channels } from './channels.ts'
 import type { ClientState } from './client-state.ts'
@@ -14,7 +14,7 @@ import type { MultiState } from './multi-state.ts'
 import type { RedisPorts } from './ports.ts'
 import type { ProgramHost } from './program-host.ts'
 import { ReplyError } from './reply-error.ts'
-import type { Replies, ReplyWriter } from './reply-writer.ts'
+import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Settings } from './settings.ts'
 import type { Slices } from './slice.ts'
@@ -22,6 +22,7 @@ import type { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
 import type { Tracking } from './tracking.ts'
+import type { WritesOnWay } from './writes-on-way.ts'
 
 /** Writes the reply of an asynchronous command that has ended. */
 export type Answer = (reply: ReplyWriter) => void
@@ -33,6 +34,25 @@ export interface SessionCommand extends Command {
   readonly now?: Now
   /** Carries the command out asynchronously. If it has `now`, too, only a door that is a proxy uses this. */
   readonly task?: (session: RedisSession, args: Args) => Promise<Answer>
+}
+
+/** The requests were carried out. Each of them may have ended with an error of its own. */
+export interface Done extends ProgramEffects {
+  readonly type: 'done'
+  /** The commit that the replies reflect. */
+  readonly at: Seq
+  /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
+  show(index: number, reply: ReplyWriter): void
+}
+
+/** The commands on keys between MULTI and EXEC. */
+export interface Transaction {
+  readonly requests: readonly Request[]
+  readonly watched: Watched
+  /** Whether the client may keep what these commands read. */
+  readonly isTracked: boolean
+  /** Writes the reply of EXEC, unless the transaction was not carried out. */
+  show(done: Done, reply: ReplyWriter): void
 }
 
 export interface RedisSession extends ClientState {
@@ -48,6 +68,7 @@ export interface RedisSession extends ClientState {
   /** Bytes of replies that the client has not read. */
   readonly heldBytes: number
   readonly multi: MultiState<SessionCommand>
+  readonly pipeline: { addTransaction(transaction: Transaction): void }
   readonly door: DoorServices
   /** Switches replies on or off, as CLIENT REPLY asks for. */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void
@@ -79,6 +100,7 @@ export interface DoorServices {
   readonly commands: ReadonlyMap<string, SessionCommand>
   readonly channels: Channels
   readonly heldReplies: HeldReplies
+  readonly writesOnWay: WritesOnWay
   readonly events: { classes: string }
   readonly tracking: Tracking
   wallMs(): number
@@ -92,12 +114,6 @@ export interface DoorServices {
   read(chain: ChainId, command: ReadCommand): Promise<ReadResult>
   /** Writes to a chain. @throws {ReplyError} the store has failed. */
   write(chain: ChainId, command: WriteCommand): Promise<WriteResult>
-  /** Runs requests in one piece. @returns their replies; null if a watched key has changed. */
-  runTransaction(
-    session: RedisSession,
-    requests: readonly Request[],
-    watched: Watched,
-  ): Promise<Replies | null>
 }
 
 /** Whether clients see this server as a replica. */

@@ -1,10 +1,8 @@
-import { evaluate } from '../../../chain/evaluate.ts'
-import { CHAIN_LIMITS } from '../../../chain/limits.ts'
-import { noProcedures, type ProcedureState } from '../../../chain/procedures.ts'
+import type { ProcedureState } from '../../../chain/procedures.ts'
 import type { Principal } from '../../../protocol/access.ts'
-import { isRoot, partsOf, type Root, rootOf, rootToBytes } from '../../../protocol/collections.ts'
-import type { Expiry, Mutation, Versioned, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
-import { asKey, asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../../../protocol/collections.ts'
+import type { Expiry, Mutation, Versioned } from '../../../protocol/commands.ts'
+import { asKey, asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
 import { mixed } from './numbers.ts'
 import type { ProgramHost } from './program-host.ts'
@@ -54,6 +52,8 @@ export class Space {
   readonly user: Principal | null
   /** Messages that leave once the program has committed. */
   readonly messages: Uint8Array[] = []
+  /** The keys that commands have read for a client that caches; null: nobody wants to know them. */
+  read: Set<Key> | null = null
   #messageBytes = 0
   /** The new value of each changed item; null: it was deleted. */
   readonly #changed = new Map<Key, Versioned | null>()
@@ -167,9 +167,7 @@ export class Space {
 
   /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
   get(key: Key): Versioned | null {
-    const found = this.item(key)
-    if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
-    return found
+    return plain(this.item(key))
   }
 
   /** Reads whatever is stored under a key, also the root or a part of a collection. */
@@ -280,18 +278,9 @@ export class Space {
     }
   }
 
-  /** Carries out a command as the head would, on what this space shows. */
-  apply(command: WriteCommand): WriteResult {
-    const { seq, wallMs } = this.#state
-    const newest = (key: Key) => this.item(key)
-    const ground = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: false, call: noProcedures }
-    const { writes, result } = evaluate(command, ground)
-    for (const { key, value, expiresAtWallMs } of writes) {
-      const before = this.item(key)
-      if (value !== before?.value) refuseRoot(value)
-      this.#replace(key, before, value === null ? null : { value, expiresAtWallMs })
-    }
-    return result
+  /** The keys that commands have changed, even if a later command has taken that back. */
+  get changed(): Key[] {
+    return [...this.#changed.keys()].filter((key) => !isReserved(key))
   }
 
   /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
@@ -308,14 +297,12 @@ export class Space {
 }
 
 /** Clients must not make what only commands on collections may make. */
-function refuseRoot(value: Uint8Array | null): void {
-  if (value !== null && isRoot(value))
-    throw new ReplyError('ERR the value begins with eight bytes that are reserved')
+function refuseRoot(value: Uint8Array): void {
+  if (isRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
 }
 
-/** A space for one read of one chain, whose values are known. @param keys - may name one several times. */
-export function spaceOf(keys: readonly Key[], values: readonly (Versioned | null)[], wallMs: number): Space {
-  const seen = new Map(keys.map((key, i) => [key, values[i] ?? null]))
-  const newest = (key: Key) => seen.get(key) ?? null
-  return new Space({ newest, newestFrom: () => [], seq: NO_SEQ, wallMs: asMillis(wallMs) })
+/** Passes on a plain value. @throws {ReplyError} it is the root of a collection. */
+export function plain(found: Versioned | null): Versioned | null {
+  if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
+  return found
 }

@@ -5,8 +5,7 @@
 
 import { ANYBODY, ownerOf } from '../../../protocol/access.ts'
 import { partIn } from '../../../protocol/collections.ts'
-import { keysOfCommand } from '../../../protocol/command-keys.ts'
-import type { ChangeRecord, WriteCommand } from '../../../protocol/commands.ts'
+import type { ChangeRecord } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
@@ -156,6 +155,11 @@ export class Tracking {
     }
   }
 
+  /** Tells a connection to forget keys that it has just been shown. */
+  invalidate(client: ClientState, keys: readonly Key[]): void {
+    this.#tell(client, keys)
+  }
+
   #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
     readers.delete(reader)
     this.#readBytes -= key.length + READER_BYTES
@@ -163,12 +167,12 @@ export class Tracking {
   }
 
   /** Remembers a write of a connection that does not want to be told of its own changes. */
-  wrote(client: ClientState, command: WriteCommand, seq: number): void {
+  wrote(client: ClientState, keys: readonly Key[], seq: number): void {
     const reader = this.#clients.get(client)
     if (reader === undefined || client.tracking?.noLoop !== true) return
     // A change that comes much later is told; that costs the client one more read.
     if (this.#written.size >= WRITTEN_MAX) this.#written.clear()
-    for (const key of keysOfCommand(command)) this.#written.set(key, { reader, seq })
+    for (const key of keys) this.#written.set(key, { reader, seq })
   }
 
   #isOwn(client: ClientState, key: Key, seq: number): boolean {

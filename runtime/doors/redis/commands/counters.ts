@@ -1,38 +1,24 @@
 /** Commands on values that are numbers. */
 
-import type { WriteResult } from '../../../../protocol/commands.ts'
-import type { Key } from '../../../../protocol/ids.ts'
-import { type Command, type HeadOperation, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { addToDecimal, addToInteger, int64, isInt64, latin1 } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { KEEP } from '../space.ts'
 
-const SAFE = BigInt(Number.MAX_SAFE_INTEGER)
-
-/** The head counts up to 2^53, as native clients do. Beyond that, a program adds with all 64 bits. */
-function add(key: Key, by: bigint): HeadOperation | Steps {
-  const exactly: Steps = (space, reply) => {
-    const sum = addToInteger(space.get(key)?.value ?? null, by)
-    space.put(key, latin1(sum.toString()), KEEP)
-    reply.integer(sum)
-  }
-  if (by > SAFE || by < -SAFE) return exactly
-  return { command: { type: 'increment', key, by: Number(by) }, show: showNumber, ifRefused: exactly }
-}
-
-const showNumber = (result: WriteResult, reply: ReplyWriter): void =>
-  reply.integer((result.type === 'written' && result.number) || 0)
-
 const COUNTER = { flags: ['write', 'denyoom', 'fast'], keys: ONE_KEY, group: 'string' } as const
 
-const counter = (name: string, arity: number, by: (args: Args) => bigint): Command => ({
+const counter = (name: string, arity: number, amountOf: (args: Args) => bigint): Command => ({
   ...COUNTER,
   name,
   arity,
   summary: 'Adds to a value that is an integer.',
-  plan: (args) => add(keyAt(args, 1), by(args)),
+  run: (space, args, reply) => {
+    const [key, by] = [keyAt(args, 1), amountOf(args)]
+    const sum = addToInteger(space.get(key)?.value ?? null, by)
+    space.put(key, latin1(sum.toString()), KEEP)
+    reply.integer(sum)
+  },
 })
 
 function negated(args: Args): bigint {

@@ -133,7 +133,6 @@ export const DUMP_COMMANDS: readonly Command[] = [
     flags: ['readonly'],
     group: 'generic',
     keys: ONE_KEY,
-    isProgram: true,
     summary: 'Reads a value in the format of Redis, for RESTORE.',
     run: dump,
   },

@@ -9,7 +9,7 @@ import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
 import { has, type Look, pick, remove, scan, size } from './members.ts'
 
-const HASH = { group: 'hash', keys: ONE_KEY, isProgram: true } as const
+const HASH = { group: 'hash', keys: ONE_KEY } as const
 const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const

@@ -1,23 +1,11 @@
 /** Commands on keys, whatever they hold, and on their time to live. */
 import { rootOf } from '../../../../protocol/collections.ts'
-import type { Versioned } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
-import {
-  ALL_KEYS,
-  type Command,
-  type HeadOperation,
-  keyAt,
-  keysFrom,
-  ONE_KEY,
-  type Run,
-  type Steps,
-  TWO_KEYS,
-} from '../command.ts'
+import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { areaOf } from '../databases.ts'
 import { encodingOf } from '../encodings.ts'
 import { integer } from '../numbers.ts'
 import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { momentOf, NEVER, type Space } from '../space.ts'
 import { expiryAt } from './set-options.ts'
@@ -25,17 +13,10 @@ import { expiryAt } from './set-options.ts'
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
-function remove(args: Args): HeadOperation | Steps {
-  if (args.count === 2)
-    return {
-      command: { type: 'delete', key: keyAt(args, 1), condition: null },
-      show: (result, reply) => reply.integer(result.type === 'written' && result.version > 0 ? 1 : 0),
-    }
-  return (space, reply) => {
-    const found = [...new Set(keysFrom(args, 1))].filter((key) => space.item(key) !== null)
-    for (const key of found) space.delete(key)
-    reply.integer(found.length)
-  }
+const remove: Run = (space, args, reply) => {
+  const found = [...new Set(keysFrom(args, 1))].filter((key) => space.item(key) !== null)
+  for (const key of found) space.delete(key)
+  reply.integer(found.length)
 }
 
 const count = (name: string): Command => ({
@@ -55,9 +36,10 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
   arity: 2,
   keys: ONE_KEY,
   summary: 'Reads when a key expires.',
-  show: (value, reply, wallMs) => {
+  run: (space, args, reply) => {
+    const value = space.item(keyAt(args, 1))
     if (value === null) reply.integer(-2)
-    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, wallMs))
+    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, space.wallMs))
   },
 })
 
@@ -80,23 +62,14 @@ const expire = (name: string, unitMs: number, relative: boolean): Command => ({
   arity: -3,
   keys: ONE_KEY,
   summary: 'Sets the time to live of a key.',
-  plan: (args, wallMs) => {
+  run: (space, args, reply) => {
+    const { wallMs } = space
     const [key, expiry] = [keyAt(args, 1), expiryAt(args, 2, { unitMs, relative }, { wallMs, name })]
-    if (args.count === 3)
-      return {
-        command:
-          expiry.type === 'span'
-            ? { type: 'expire-in', key, ms: expiry.ms }
-            : { type: 'expire', key, atWallMs: expiry.atWallMs },
-        show: (result, reply) => reply.integer(result.type === 'written' ? 1 : 0),
-      }
-    const allows = conditionIn(args)
-    return (space, reply) => {
-      const old = space.item(key)
-      const applies = old !== null && allows(old.expiresAtWallMs, momentOf(expiry, wallMs))
-      if (applies) space.expire(key, expiry)
-      reply.integer(applies ? 1 : 0)
-    }
+    const allows = args.count > 3 ? conditionIn(args) : () => true
+    const old = space.item(key)
+    const applies = old !== null && allows(old.expiresAtWallMs, momentOf(expiry, wallMs))
+    if (applies) space.expire(key, expiry)
+    reply.integer(applies ? 1 : 0)
   },
 })
 
@@ -174,17 +147,19 @@ const memory: Run = (space, args, reply) => {
   reply.integer(OVERHEAD_BYTES + args.length(2) + found.value.length)
 }
 
-const showType = (value: Versioned | null, reply: ReplyWriter) =>
-  reply.simple(value === null ? 'none' : (rootOf(value.value)?.type ?? 'string'))
+const type: Run = (space, args, reply) => {
+  const found = space.item(keyAt(args, 1))
+  reply.simple(found === null ? 'none' : (rootOf(found.value)?.type ?? 'string'))
+}
 
 const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyAt(args, 2)] : [])
 
 export const KEY_COMMANDS: readonly Command[] = [
-  { ...WRITE, name: 'del', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', plan: remove },
-  { ...WRITE, name: 'unlink', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', plan: remove },
+  { ...WRITE, name: 'del', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
+  { ...WRITE, name: 'unlink', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
   count('exists'),
   count('touch'),
-  { ...READ, name: 'type', arity: 2, keys: ONE_KEY, summary: 'Reads the type of a value.', show: showType },
+  { ...READ, name: 'type', arity: 2, keys: ONE_KEY, summary: 'Reads the type of a value.', run: type },
   timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
   timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
   timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),

@@ -9,7 +9,7 @@ import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
 import { countAt, size } from './members.ts'
 
-const LIST = { group: 'list', keys: ONE_KEY, isProgram: true } as const
+const LIST = { group: 'list', keys: ONE_KEY } as const
 const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const

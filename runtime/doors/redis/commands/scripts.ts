@@ -107,8 +107,7 @@ function checked(command: Command | null, args: Args, given: ReadonlySet<Key>, m
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!takes(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
-  const isOfStore = command.run !== undefined || command.plan !== undefined || command.show !== undefined
-  if (command.flags.includes('noscript') || !isOfStore)
+  if (command.flags.includes('noscript') || command.run === undefined)
     throw new ReplyError('ERR This Redis command is not allowed from script')
   if ((isWrite(command) || isMessage(command)) && !mayWrite)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
@@ -129,7 +128,6 @@ function evaluation(name: string, find: Find): Command {
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysGiven,
-    isProgram: true,
     ...(isHash && {
       complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),

@@ -120,7 +120,6 @@ const sorted = (operation: Operation): Command => ({
   arity: -3,
   flags: ['readonly'],
   group: 'sorted-set',
-  isProgram: true,
   keysOf: (args) => keysCounted(args, 1),
   summary: 'Combines sorted sets.',
   run: (space, args, reply) => {
@@ -136,7 +135,6 @@ const sortedStore = (operation: Operation): Command => ({
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'sorted-set',
-  isProgram: true,
   keysOf: (args) => [keyAt(args, 1), ...keysCounted(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
   run: (space, args, reply) => {
@@ -164,7 +162,6 @@ const plain = (name: string, operation: Operation, arity = -2): Command => ({
   arity,
   flags: ['readonly'],
   group: 'set',
-  isProgram: true,
   keys: ALL_KEYS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
   run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
@@ -176,7 +173,6 @@ const plainStore = (operation: Operation): Command => ({
   arity: -3,
   flags: ['write', 'denyoom'],
   group: 'set',
-  isProgram: true,
   keys: ALL_KEYS,
   summary: 'Combines sets and stores the result.',
   run: (space, args, reply) => {
@@ -205,7 +201,7 @@ const countPlain: Run = (space, args, reply) => {
   reply.integer(Math.min(size, limit))
 }
 
-const COUNT = { arity: -3, flags: ['readonly'], isProgram: true, summary: 'Counts common members.' } as const
+const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
 export const SET_ALGEBRA_COMMANDS: readonly Command[] = [
   plain('smembers', 'inter', 2),

@@ -6,7 +6,7 @@ import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
 import { countAt, has, pick, remove, scan, size } from './members.ts'
 
-const SET = { group: 'set', keys: ONE_KEY, isProgram: true } as const
+const SET = { group: 'set', keys: ONE_KEY } as const
 const READ = { ...SET, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const

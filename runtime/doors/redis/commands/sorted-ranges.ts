@@ -9,7 +9,7 @@ import { removeScored } from '../sorted-set.ts'
 import type { Space } from '../space.ts'
 import { showMembers, storeMembers } from './sorted-sets.ts'
 
-const SORTED = { group: 'sorted-set', keys: ONE_KEY, isProgram: true } as const
+const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 
 /** What the name of a command says about its range. ZRANGE and ZRANGESTORE leave it to their options. */
 interface Form {

@@ -11,7 +11,7 @@ import { inOrder, removeScored, type Scored, scoreAt, scoreOf, setScore } from '
 import type { Space } from '../space.ts'
 import { countAt, type Look, pick, remove, scan, size } from './members.ts'
 
-const SORTED = { group: 'sorted-set', keys: ONE_KEY, isProgram: true } as const
+const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const

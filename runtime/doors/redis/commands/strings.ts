@@ -1,19 +1,10 @@
 /** Commands on string values. */
 import { holds } from '../../../../chain/evaluate.ts'
 import { isRoot } from '../../../../protocol/collections.ts'
-import type { Expiry, Mutation, Versioned, WriteResult } from '../../../../protocol/commands.ts'
+import type { Expiry, Versioned } from '../../../../protocol/commands.ts'
 import type { Key } from '../../../../protocol/ids.ts'
-import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
-import {
-  ALL_KEYS,
-  type Command,
-  type HeadOperation,
-  keyAt,
-  ONE_KEY,
-  PAIRS,
-  type Run,
-  type Steps,
-} from '../command.ts'
+import { VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
+import { ALL_KEYS, type Command, keyAt, ONE_KEY, PAIRS, type Run } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, TOO_LONG, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -30,34 +21,25 @@ const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
 
 const EMPTY = new Uint8Array(0)
 
-const showOld = (result: WriteResult, reply: ReplyWriter): void =>
-  reply.bulkOrNull(result.type === 'read-back' ? (result.reads[0]?.value ?? null) : null)
-const okIfWritten = (result: WriteResult, reply: ReplyWriter): void =>
-  result.type === 'unmatched' ? reply.null() : reply.ok()
+export const showValue = (found: Versioned | null, reply: ReplyWriter): void =>
+  reply.bulkOrNull(found?.value ?? null)
 
-function set(args: Args, wallMs: number): HeadOperation | Steps {
-  const { condition, expiry, get } = readSetOptions(args, 3, wallMs)
-  const [key, value] = [keyAt(args, 1), args.bytes(2)]
-  if (!get) return { command: { type: 'put', key, value, expiry, condition }, show: okIfWritten }
-  if (condition === null) return { command: { type: 'get-and-set', key, value, expiry }, show: showOld }
-  // No operation of the chain has a condition and also refuses a key that holds a collection.
-  return (space, reply) => {
-    const old = space.get(key)
-    if (holds(condition, old)) space.put(key, value, expiry)
-    showValue(old, reply)
-  }
+const bytesOf = (space: Space, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
+
+const get: Run = (space, args, reply) => showValue(space.get(keyAt(args, 1)), reply)
+
+const length: Run = (space, args, reply) => reply.integer(bytesOf(space, keyAt(args, 1)).length)
+
+const set: Run = (space, args, reply) => {
+  const { condition, expiry, get } = readSetOptions(args, 3, space.wallMs)
+  const key = keyAt(args, 1)
+  const old = get ? space.get(key) : space.item(key)
+  const applies = condition === null || holds(condition, old)
+  if (applies) space.put(key, args.bytes(2), expiry)
+  if (get) showValue(old, reply)
+  else if (applies) reply.ok()
+  else reply.null()
 }
-
-const setIfAbsent = (args: Args): HeadOperation => ({
-  command: {
-    type: 'put',
-    key: keyAt(args, 1),
-    value: args.bytes(2),
-    expiry: NEVER,
-    condition: { type: 'absent' },
-  },
-  show: (result, reply) => reply.integer(result.type === 'written' ? 1 : 0),
-})
 
 /** Makes SETEX and PSETEX. */
 const setWithTime = (name: string, unitMs: number): Command => ({
@@ -65,52 +47,59 @@ const setWithTime = (name: string, unitMs: number): Command => ({
   name,
   arity: 4,
   summary: 'Sets a value and its time to live.',
-  plan: (args, wallMs) => {
-    const expiry = positiveExpiry(args, 2, { unitMs, relative: true }, { wallMs, name })
-    const [key, value] = [keyAt(args, 1), args.bytes(3)]
-    return { command: { type: 'put', key, value, expiry, condition: null }, show: okIfWritten }
+  run: (space, args, reply) => {
+    const expiry = positiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
+    space.put(keyAt(args, 1), args.bytes(3), expiry)
+    reply.ok()
   },
 })
 
-const replace = (args: Args, value: Uint8Array | null): HeadOperation => ({
-  command: { type: 'get-and-set', key: keyAt(args, 1), value, expiry: NEVER },
-  show: showOld,
-})
-
-/** The writes of MSET and MSETNX. @throws {ReplyError} a key without a value. */
-function putAll(args: Args, name: string): Mutation[] {
-  if (args.count % 2 === 0) throw new ReplyError(wrongArity(name))
-  const writes: Mutation[] = []
-  for (let i = 1; i < args.count; i += 2)
-    writes.push({ type: 'put', key: keyAt(args, i), value: args.bytes(i + 1), expiry: NEVER })
-  if (writes.length > KEYS_PER_COMMAND_MAX / 2)
-    throw new ReplyError(`ERR ${writes.length} keys; one command writes at most ${KEYS_PER_COMMAND_MAX / 2}`)
-  return writes
+const getAndSet: Run = (space, args, reply) => {
+  get(space, args, reply)
+  space.put(keyAt(args, 1), args.bytes(2), NEVER)
 }
 
-const setAll = (args: Args): HeadOperation => ({
-  command: { type: 'transaction', compares: [], reads: [], writes: putAll(args, 'mset') },
-  show: okIfWritten,
-})
-
-function setAllIfAbsent(args: Args): HeadOperation {
-  const writes = putAll(args, 'msetnx')
-  const compares = writes.map(({ key }) => ({ key, condition: { type: 'absent' as const } }))
-  return {
-    command: { type: 'transaction', compares, reads: [], writes },
-    show: (result, reply) => reply.integer(result.type === 'read-back' && result.applied ? 1 : 0),
-  }
+const getAndDelete: Run = (space, args, reply) => {
+  get(space, args, reply)
+  space.delete(keyAt(args, 1))
 }
 
-const append = (args: Args): HeadOperation => ({
-  command: { type: 'append', key: keyAt(args, 1), value: args.bytes(2) },
-  show: (result, reply) => {
-    if (result.type !== 'written') throw new ReplyError(TOO_LONG)
-    reply.integer(result.number ?? 0)
-  },
-})
+/** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
+function pairsIn(args: Args): number[] {
+  if (args.count % 2 === 0) throw new ReplyError(wrongArity(args.lower(0)))
+  return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
+}
 
-const bytesOf = (space: Space, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
+function putAll(space: Space, args: Args): void {
+  for (const i of pairsIn(args)) space.put(keyAt(args, i), args.bytes(i + 1), NEVER)
+}
+
+const setAll: Run = (space, args, reply) => {
+  putAll(space, args)
+  reply.ok()
+}
+
+const setAllIfAbsent: Run = (space, args, reply) => {
+  const applies = pairsIn(args).every((i) => space.item(keyAt(args, i)) === null)
+  if (applies) putAll(space, args)
+  reply.integer(applies ? 1 : 0)
+}
+
+const append: Run = (space, args, reply) => {
+  const key = keyAt(args, 1)
+  const before = bytesOf(space, key)
+  reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
+}
+
+/** Writes a part into a value, which grows if it has to. @returns the new length. */
+function overwrite(space: Space, key: Key, before: Uint8Array, offset: number, part: Uint8Array): number {
+  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG)
+  const value = new Uint8Array(Math.max(before.length, offset + part.length))
+  value.set(before)
+  value.set(part, offset)
+  space.put(key, value, KEEP)
+  return value.length
+}
 
 const setRange: Run = (space, args, reply) => {
   const offset = integer(args, 2)
@@ -118,13 +107,7 @@ const setRange: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const before = bytesOf(space, key)
   const part = args.bytes(3)
-  if (part.length === 0) return reply.integer(before.length)
-  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG)
-  const value = new Uint8Array(Math.max(before.length, offset + part.length))
-  value.set(before)
-  value.set(part, offset)
-  space.put(key, value, KEEP)
-  reply.integer(value.length)
+  reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
 }
 
 const getWithExpiry: Run = (space, args, reply) => {
@@ -158,17 +141,14 @@ const getAll: Run = (space, args, reply) => {
   }
 }
 
-const showValue = (found: Versioned | null, reply: ReplyWriter) => reply.bulkOrNull(found?.value ?? null)
-const showLength = (found: Versioned | null, reply: ReplyWriter) => reply.integer(found?.value.length ?? 0)
-
 export const STRING_COMMANDS: readonly Command[] = [
-  { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', show: showValue },
-  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', show: showLength },
+  { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
+  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: length },
   { ...READ, name: 'mget', arity: -2, keys: ALL_KEYS, summary: 'Reads values at one moment.', run: getAll },
   { ...RANGE, name: 'getrange', run: getRange },
   { ...RANGE, name: 'substr', run: getRange },
-  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', plan: set },
-  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', plan: setIfAbsent },
+  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', run: set },
+  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', run: setAllIfAbsent },
   setWithTime('setex', 1000),
   setWithTime('psetex', 1),
   {
@@ -176,25 +156,25 @@ export const STRING_COMMANDS: readonly Command[] = [
     name: 'getset',
     arity: 3,
     summary: 'Sets a value and reads the one before.',
-    plan: (args) => replace(args, args.bytes(2)),
+    run: getAndSet,
   },
   {
     ...TAKE,
     name: 'getdel',
     arity: 2,
     summary: 'Reads a value and deletes it.',
-    plan: (args) => replace(args, null),
+    run: getAndDelete,
   },
   { ...TAKE, name: 'getex', arity: -2, summary: 'Reads a value, sets its expiry.', run: getWithExpiry },
-  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', plan: setAll },
+  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', run: setAll },
   {
     ...WRITE,
     name: 'msetnx',
     arity: -3,
     keys: PAIRS,
     summary: 'Sets several values if none of them exists.',
-    plan: setAllIfAbsent,
+    run: setAllIfAbsent,
   },
-  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', plan: append },
+  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', run: append },
   { ...WRITE, name: 'setrange', arity: 4, summary: 'Overwrites a part of a value.', run: setRange },
 ]

@@ -1,10 +1,12 @@
 import { KEYS_PER_COMMAND_MAX } from '../../../../protocol/limits.ts'
-import { ALL_KEYS, keysFrom, type Request } from '../command.ts'
+import { ALL_KEYS, fullName, keysFrom, type Request } from '../command.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, RedisSession, SessionCommand } from '../session.ts'
+import type { Answer, Done, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
+import { isTracked } from '../tracking.ts'
 
 /** EXEC has to compare all watched keys in one command. */
 const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
@@ -28,31 +30,46 @@ async function watch(session: RedisSession, args: Args): Promise<Answer> {
   return (reply) => reply.ok()
 }
 
-async function exec(session: RedisSession): Promise<Answer> {
-  const { multi, door } = session
+function exec(session: RedisSession): void {
+  const { multi } = session
   if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
   const { calls, isSpoilt } = multi
   const watched = new Map(multi.watched)
   multi.clear()
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
-  const stored = calls.filter(({ command }) => command.now === undefined)
-  const replies = await door.runTransaction(session, stored, watched)
-  return (reply) => {
-    if (replies === null) return reply.nullArray()
-    const made = replies.values()
-    reply.array(calls.length)
-    const [startedAtMs, begun] = [door.ports.timers.nowMs(), reply.length]
-    for (const { command, args } of calls)
-      door.answer(reply, () => {
-        if (command.now === undefined) reply.relay(made.next().value)
-        else if (command.name === 'script' && door.ports.timers.nowMs() - startedAtMs > LOADING_MS_MAX)
-          throw new ReplyError('ERR this transaction loads too many scripts at once')
-        else if (reply.length - begun > LIMITS.outputBytesMax)
-          throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
-        else command.now(session, args, reply)
-      })
-  }
+  session.pipeline.addTransaction({
+    requests: calls.filter(({ command }) => command.now === undefined),
+    watched,
+    isTracked: isTracked(session) || calls.some(mayBeginTracking),
+    show: (done, reply) => showAll(session, calls, done, reply),
+  })
+}
+
+const mayBeginTracking = ({ command, args }: Request): boolean =>
+  ['client|tracking', 'client|caching'].includes(fullName(command, args))
+
+/** Writes the reply of EXEC. Commands that concern the connection or the server are only carried out now. */
+function showAll(
+  session: RedisSession,
+  calls: readonly Request<SessionCommand>[],
+  done: Done,
+  reply: ReplyWriter,
+): void {
+  const { timers } = session.door.ports
+  reply.array(calls.length)
+  const [startedAtMs, begun] = [timers.nowMs(), reply.length]
+  let shown = 0
+  for (const { command, args } of calls)
+    session.door.answer(reply, () => {
+      if (command.now === undefined) done.show(shown++, reply)
+      else if (command.name === 'script' && timers.nowMs() - startedAtMs > LOADING_MS_MAX)
+        throw new ReplyError('ERR this transaction loads too many scripts at once')
+      else if (reply.length - begun > LIMITS.outputBytesMax)
+        throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
+      else command.now(session, args, reply)
+    })
+  session.caching = null
 }
 
 /** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
@@ -107,7 +124,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
     summary: 'Carries a transaction out.',
-    task: exec,
+    now: exec,
   },
   {
     ...BASE,

@@ -1,0 +1,123 @@
+/**
+ * Turns requests into one command of the store, and its result into replies. Requests become a program, which
+ * a replica runs. Only the most frequent ones have a shortcut: GET becomes the store's `get`, and SET its
+ * `put`. The pipeline above cannot tell a shortcut from a program.
+ */
+import type {
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import { answerBytesOf, decodeAnswer, effectsIn, type Watched } from '../../../protocol/programs.ts'
+import type { Command, Request } from './command.ts'
+import { showValue } from './commands/strings.ts'
+import { Program, runProgram } from './program.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+import { Args } from './request-reader.ts'
+import type { Done, RedisSession } from './session.ts'
+import { NEVER, plain } from './space.ts'
+
+/** A request whose keys are known. */
+export interface KeyedRequest extends Request {
+  readonly keys: readonly Key[]
+}
+
+/** Requests that are carried out in one piece. */
+export interface Work {
+  readonly requests: readonly KeyedRequest[]
+  /** The keys of all requests, and those that are watched. */
+  readonly keys: readonly Key[]
+  /** Null: this is no transaction. */
+  readonly watched: Watched | null
+  /** Whether the client may keep what the requests read. */
+  readonly isTracked: boolean
+}
+
+export type Outcome =
+  | Done
+  /** A watched key had changed, so nothing was done. */
+  | { readonly type: 'changed' }
+  /** The program as a whole was refused with this error. */
+  | { readonly type: 'refused'; readonly reason: string }
+  | Failure
+
+const NONE = [] as const
+const NO_ARGUMENTS = new Args()
+
+/** Keeps a read until it is sent. The key of a GET says all, so its arguments are not copied. */
+export const keptRead = (command: Command, args: Args, keys: readonly Key[]): KeyedRequest => ({
+  command,
+  args: command.name === 'get' ? NO_ARGUMENTS : args.keep(),
+  keys,
+})
+
+export function readOf(work: Work, session: RedisSession): ReadCommand {
+  const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
+  return onlyGets
+    ? { type: 'get', keys: work.keys }
+    : programOf(work, work.requests.map(withArguments), session)
+}
+
+const withArguments = (request: KeyedRequest): Request =>
+  request.args === NO_ARGUMENTS
+    ? { command: request.command, args: Args.of(['get', ...request.keys]) }
+    : request
+
+/** The result holds no part of the reader's buffer. */
+export function writeOf(work: Work, session: RedisSession): WriteCommand {
+  if (work.watched !== null) return programOf(work, work.requests, session)
+  const { command, args, keys } = work.requests[0] as KeyedRequest
+  if (command.name === 'set' && args.count === 3)
+    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry: NEVER, condition: null }
+  return programOf(work, [{ command, args: args.keep() }], session)
+}
+
+function programOf({ keys, watched, isTracked }: Work, requests: readonly Request[], session: RedisSession) {
+  const reportsKeys = isTracked || session.tracking?.noLoop === true
+  return new Program(requests, session, { keys, watched, reportsKeys })
+}
+
+/** Runs requests that name no key, such as a script that only calculates. */
+export function runWithoutKeys(work: Work, session: RedisSession): Outcome {
+  const wallMs = asMillis(session.door.wallMs())
+  const state = { newest: () => null, newestFrom: () => [], seq: NO_SEQ, wallMs }
+  return outcomeOfProgram(
+    runProgram(programOf(work, work.requests, session), state, session.door.host).reply,
+    NO_SEQ,
+  )
+}
+
+export function outcomeOf(
+  command: ReadCommand | WriteCommand,
+  result: ReadResult | WriteResult | Failure,
+  { door }: RedisSession,
+): Outcome {
+  if (result.type === 'failure') return result
+  if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
+  const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  if (command.type === 'put')
+    return { type: 'done', at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+  if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
+  const show = (index: number, reply: ReplyWriter) => {
+    const found = result.values[index] ?? null
+    if (found === null) door.statistics.misses++
+    else door.statistics.hits++
+    showValue(plain(found), reply)
+  }
+  return { type: 'done', at, messages: NONE, read: command.keys, changed: NONE, show }
+}
+
+const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
+
+function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
+  const answer = decodeAnswer(bytes)
+  if (answer.type === 'changed') return answer
+  if (answer.type === 'refused')
+    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
+  const { messages, read, changed } = effectsIn(bytes)
+  const show = (index: number, reply: ReplyWriter) => reply.relay(answer.replies[index])
+  return { type: 'done', at, messages, read, changed, show }
+}

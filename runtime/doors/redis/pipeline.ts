@@ -1,0 +1,323 @@
+/**
+ * The one way from a connection to the keys. Each command on keys, alone or in a transaction, becomes part of
+ * a batch. `#send` gives every batch to the store, and `#show` writes every reply.
+ *
+ * The requests take effect in their order, but share the chain's round trips: consecutive reads are one batch
+ * and so see one snapshot, and consecutive writes are on their way together, with small reads between them.
+ */
+import type { Failure, WriteResult } from '../../../protocol/commands.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
+import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { type Command, isWrite, keysOf } from './command.ts'
+import { failureText } from './failures.ts'
+import type { Holding } from './held-replies.ts'
+import {
+  type KeyedRequest,
+  keptRead,
+  type Outcome,
+  outcomeOf,
+  readOf,
+  runWithoutKeys,
+  type Work,
+  writeOf,
+} from './operations.ts'
+import { ReplyError } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+import type { Args } from './request-reader.ts'
+import type { Done, DoorServices, RedisSession, Transaction } from './session.ts'
+import { LIMITS } from './settings.ts'
+import { isTracked } from './tracking.ts'
+
+/** Requests that the store carries out in one piece. */
+interface Batch extends Work {
+  readonly requests: KeyedRequest[]
+  readonly keys: Key[]
+  /** Null: the requests name no key, so this server runs them by itself. */
+  readonly chain: ChainId | null
+  /** Whether the batch takes its place among the writes at the head. Otherwise any replica answers it. */
+  readonly isAtHead: boolean
+  readonly transaction: Transaction | null
+  isSent: boolean
+  outcome: Outcome | null
+  /** Counts the memory of a read's result until it is shown. */
+  held: Holding | null
+  /** Errors that answer the requests right behind this batch. */
+  refusals: string[] | null
+}
+
+const UNSENT = { isSent: false, outcome: null, held: null, refusals: null } as const
+const READ = { flags: [] } as const
+const REFUSALS_IN_ROW_MAX = 16
+
+export class Pipeline {
+  readonly #session: RedisSession
+  readonly #door: DoorServices
+  readonly #answered: () => void
+  /** Complete batches in order: either writes, which have all been sent, or reads, which go one at a time. */
+  #batches: Batch[] = []
+  /** The batch that further reads may join. */
+  #growing: Batch | null = null
+  #readKeysMax: number = LIMITS.readKeysFirst
+  /** The number of reads that have followed the newest write to the head. */
+  #readsInRow = 0
+
+  /** The store calls `answered` from inside, so that function must not call the store. */
+  constructor(session: RedisSession, answered: () => void) {
+    this.#session = session
+    this.#door = session.door
+    this.#answered = answered
+  }
+
+  get isEmpty(): boolean {
+    return this.#growing === null && this.#batches.length === 0
+  }
+
+  /** Whether `advance` has more to do. */
+  get hasMore(): boolean {
+    const first = this.#batches[0]
+    return first !== undefined && (!first.isSent || first.outcome !== null)
+  }
+
+  clear(): void {
+    for (const { held } of this.#batches) held?.end()
+    this.#batches = []
+    this.#growing = null
+  }
+
+  /**
+   * Takes a command on keys.
+   *
+   * @returns false if it has to wait for the requests before it.
+   * @throws {ReplyError} another server has to answer it, or none can.
+   */
+  add(command: Command, args: Args): boolean {
+    const keys = keysOf(command, args)
+    if (keys.length === 0) return this.isEmpty && this.#start(this.#batchOf({ command, args, keys }, null))
+    const { chain, isHead } = this.#door.routeFor(this.#session, command, keys)
+    const last = this.#batches.at(-1)
+    if (isWrite(command)) {
+      if (!this.#mayGoToHead(chain)) return false
+      this.#readsInRow = 0
+    } else if (last?.isAtHead) {
+      // This client writes here, so it takes this server for the master: its map is old.
+      if (!isHead && !this.#session.readOnly && !this.#door.proxies)
+        throw new ReplyError(this.#door.topology.redirection(keys[0] as Key))
+      if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
+      this.#readsInRow++
+    } else return this.#addRead(command, args, keys, chain)
+    return this.#start(this.#batchOf({ command, args, keys }, chain, true))
+  }
+
+  /** Takes a transaction. The pipeline must be empty. @throws {ReplyError} as `add` does. */
+  addTransaction(transaction: Transaction): void {
+    const { watched, isTracked } = transaction
+    const requests = transaction.requests.map(({ command, args }) => ({
+      command,
+      args,
+      keys: keysOf(command, args),
+    }))
+    const keys = [...requests.flatMap((request) => request.keys), ...watched.keys()]
+    // A server that can carry out a write can also answer the reads.
+    const write = requests.find(({ command }) => isWrite(command))?.command
+    const chain = keys.length === 0 ? null : this.#door.routeFor(this.#session, write ?? READ, keys).chain
+    const isAtHead = write !== undefined
+    this.#start({ requests, keys, watched, isTracked, chain, isAtHead, transaction, ...UNSENT })
+  }
+
+  /** Ends the batch that reads may join, so that it can be sent. @returns false if there is none. */
+  close(): boolean {
+    if (this.#growing === null) return false
+    this.#batches.push(this.#growing)
+    this.#growing = null
+    return true
+  }
+
+  /**
+   * Puts an error behind the replies of the writes, so that the next requests need not wait for them. After a
+   * move of slots, each `MOVED` in a pipeline would otherwise cost the time of one commit.
+   *
+   * @returns false if the request has to wait.
+   */
+  refuseNext(text: string): boolean {
+    const last = this.#batches.at(-1)
+    if (!last?.isAtHead) return false
+    last.refusals ??= []
+    if (last.refusals.length >= REFUSALS_IN_ROW_MAX) return false
+    last.refusals.push(text)
+    return true
+  }
+
+  /**
+   * Sends the next batch of reads, and writes the replies that are known, until the buffer should be sent.
+   *
+   * @returns false if no further request may be taken until the store has answered.
+   */
+  advance(reply: ReplyWriter): boolean {
+    const batches = this.#batches
+    const first = batches[0]
+    if (first === undefined) return true
+    if (!first.isSent) this.#send(first)
+    if (first.outcome === null) return first.isAtHead && first.transaction === null
+    if (maySucceedApart(first, first.outcome)) {
+      first.held?.end()
+      const { requests, chain, isTracked } = first
+      batches.splice(0, 1, ...requests.map((request) => ({ ...this.#batchOf(request, chain), isTracked })))
+      return true
+    }
+    let shown = 0
+    for (const batch of batches) {
+      if (batch.outcome === null || reply.length > LIMITS.outputPauseBytes) break
+      shown++
+      this.#show(batch, batch.outcome, reply)
+    }
+    batches.splice(0, shown)
+    return true
+  }
+
+  #batchOf(request: KeyedRequest, chain: ChainId | null, isAtHead = false): Batch {
+    return {
+      requests: [request],
+      keys: [...request.keys],
+      watched: null,
+      isTracked: isTracked(this.#session),
+      chain,
+      isAtHead,
+      transaction: null,
+      isSent: false,
+      outcome: null,
+      held: null,
+      refusals: null,
+    }
+  }
+
+  /** Sends a batch at once, while the arguments of its request are still in the reader's buffer. */
+  #start(batch: Batch): true {
+    this.#send(batch)
+    this.#batches.push(batch)
+    return true
+  }
+
+  #addRead(command: Command, args: Args, keys: Key[], chain: ChainId): boolean {
+    const batch = this.#growing
+    if (batch === null) {
+      this.#growing = this.#batchOf(keptRead(command, args, keys), chain)
+      return true
+    }
+    // A call of a script by its hash may stand for megabytes, so it begins a batch of its own.
+    if (batch.chain !== chain || command.complete !== undefined) return false
+    if (batch.keys.length + keys.length > this.#readKeysMax) return false
+    if (batch.isTracked !== isTracked(this.#session)) return false
+    batch.requests.push(keptRead(command, args, keys))
+    for (const key of keys) batch.keys.push(key)
+    return true
+  }
+
+  /** Whether a request may be sent to the head now, behind the writes that are on their way. */
+  #mayGoToHead(chain: ChainId): boolean {
+    const last = this.#batches.at(-1)
+    if (last === undefined) return this.#growing === null
+    // Each connection of a busy user goes on with one write at a time, which leaves room for other users.
+    if (this.#door.writesOnWay.isFull(this.#session.principal)) return false
+    return last.isAtHead && last.chain === chain && this.#batches.length < LIMITS.writesMax
+  }
+
+  /**
+   * Whether the head may carry out this read in its place among the writes. If it waited for them, the writes
+   * behind it would wait, too: an application that shares one connection would get one write per round trip.
+   */
+  #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
+    const readsOneValue =
+      keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
+    if (!readsOneValue || this.#readsInRow >= LIMITS.readsBehindWriteMax) return false
+    const bytes = this.#door.store.sizeAtHead(chain, keys[0] as Key)
+    return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
+  }
+
+  /** Gives a batch to the store. @throws {ReplyError} a transaction is too long, and was not sent. */
+  #send(batch: Batch): void {
+    const session = this.#session
+    const { store, writesOnWay, heldReplies } = this.#door
+    const { chain } = batch
+    batch.isSent = true
+    if (chain === null) return this.#end(batch, runWithoutKeys(batch, session))
+    if (batch.isAtHead) {
+      const command = writeOf(batch, session)
+      const user = session.principal
+      writesOnWay.add(user, 1)
+      return store.write(chain, command, (result) => {
+        writesOnWay.add(user, -1)
+        this.#end(batch, outcomeOf(command, withoutDoubt(batch, result), session))
+      })
+    }
+    const command = readOf(batch, session)
+    store.read(chain, command, (result) => {
+      // A connection that was closed meanwhile must not hold memory.
+      if (session.closed) return
+      batch.held = heldReplies.begin()
+      this.#end(batch, outcomeOf(command, batch.held.values(result), session))
+    })
+  }
+
+  /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */
+  #end(batch: Batch, outcome: Outcome): void {
+    batch.outcome = outcome
+    if (outcome.type === 'done') {
+      for (const message of outcome.messages) this.#door.channels.publish(message)
+      if (this.#session.tracking !== null)
+        this.#door.tracking.wrote(this.#session, outcome.changed, outcome.at)
+    }
+    this.#answered()
+  }
+
+  /** Writes the replies of a batch, and remembers what the client has read. */
+  #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
+    const door = this.#door
+    const { requests, chain, transaction } = batch
+    const begun = reply.length
+    if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
+    else if (outcome.type === 'failure')
+      for (const { keys } of transaction === null ? requests : [batch])
+        door.refuse(reply, failureText(outcome, keys[0] ?? null, door.topology))
+    else if (outcome.type === 'changed') reply.nullArray()
+    else {
+      if (transaction !== null) transaction.show(outcome, reply)
+      else for (let i = 0; i < requests.length; i++) door.answer(reply, () => outcome.show(i, reply))
+      if (batch.isTracked && chain !== null) this.#track(chain, outcome)
+    }
+    if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
+    if (batch.held === null) return
+    batch.held.end()
+    if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
+    else if (this.#readKeysMax < LIMITS.readKeysMax) this.#readKeysMax *= 2
+  }
+
+  /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
+  #track(chain: ChainId, { read, changed, at }: Done): void {
+    const session = this.#session
+    const own = new Set(session.tracking?.noLoop ? [] : changed)
+    const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
+    if (outdated.length > 0) this.#door.tracking.invalidate(session, outdated)
+    if (current.length > 0) this.#door.tracking.note(session, chain, current, at)
+  }
+}
+
+/**
+ * Whether reads that have failed together may succeed alone: they cost too much for one piece, one of them
+ * has a bad key, or the slot of one of them has moved.
+ */
+function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
+  if (transaction !== null || requests.length === 1) return false
+  if (outcome.type !== 'failure') return outcome.type === 'refused'
+  return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
+}
+
+/** A read has no effect, so its client may always repeat it. */
+function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
+  const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
+  if (!isInDoubt || requests.some(({ command }) => isWrite(command))) return result
+  return {
+    type: 'failure',
+    code: 'OVERLOADED',
+    message: 'the head has changed while this read was under way',
+  }
+}
