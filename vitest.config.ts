@@ -55,6 +55,7 @@ const LONGER = [
     'edges',
     'nats-brokers',
     'users-restored',
+    'write-order',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []

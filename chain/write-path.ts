@@ -27,6 +27,7 @@ import { shareOf } from './session-places.ts'
 import { refusedForSlots } from './slot-owner.ts'
 import { isHead, type Replica, type Waiter, yields } from './state.ts'
 import { newestShift } from './version-clock.ts'
+import { refuseOutOfOrder } from './write-order.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void {
   const { command, owner } = write
@@ -35,6 +36,8 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   if (write.identity !== null && answerRetry(replica, write.identity, write, out)) return
   if (refusedForSlots(replica, write, out)) return
   if (holdsWritesBack(replica)) return holdBack(replica, write)
+  const early = refuseOutOfOrder(replica, write.identity)
+  if (early !== null) return out.reply(write.request, early)
   const seq = asSeq(replica.log.last + 1)
   const ground = new HeadGround(replica, seq, write.identity !== null)
   const outcome = evaluate(command, ground)

@@ -17,6 +17,11 @@ export interface RequestIdentity {
   readonly requestNumber: RequestNumber
   /** Every request of the session below this number was answered, so its result may be forgotten. */
   readonly answeredBelow: RequestNumber
+  /**
+   * Requests of the session that must take effect before this one, and have not been answered. The head
+   * answers `OUT_OF_ORDER` unless it has carried out all of them. Absent: there are none.
+   */
+  readonly after?: readonly RequestNumber[]
 }
 
 /**

@@ -21,6 +21,8 @@ export const ERRORS = {
   STALE_EPOCH: { outcome: 'definite', retry: 'after-refresh' },
   WRONG_CHAIN: { outcome: 'definite', retry: 'after-refresh' },
   OVERLOADED: { outcome: 'definite', retry: 'after-backoff' },
+  /** The head has not carried out a write that this one follows. The client deals with it by itself. */
+  OUT_OF_ORDER: { outcome: 'definite', retry: 'after-earlier' },
   STORAGE_FAILED: { outcome: 'indefinite', retry: 'if-idempotent' },
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
   /** The server that was asked does not belong to the cluster with which the client began. */

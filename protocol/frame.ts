@@ -155,7 +155,7 @@ export interface Hello {
  * The version of all bodies, over every transport. Raise it whenever the old version would misread a body of
  * the new one. Both sides must have the same.
  */
-export const PROTOCOL_VERSION = 4
+export const PROTOCOL_VERSION = 5
 /**
  * The letters "CTNY". Read as a length, the first bytes of HTTP, TLS, RESP or ZooKeeper cannot pass for a
  * hello.

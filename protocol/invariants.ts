@@ -12,6 +12,7 @@ export const INVARIANTS = {
   ReadUnderLease: 'a local strong read is answered only while the replica’s lease is live',
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
+  WriteOrder: 'writes of one client to one key take effect in the order of their calls',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',
   OneCluster: 'what belongs to one cluster never enters another one',
   ServingNeverEmpty: 'a configuration never loses its last serving member',

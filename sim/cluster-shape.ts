@@ -21,6 +21,8 @@ export interface ClusterShape {
   readonly thinkMs: readonly [number, number]
   /** Share of the clients that have no session: their writes may end with an unknown outcome. */
   readonly plainClients: number
+  /** Number of clients that also pipeline writes. Their writes carry an identity. */
+  readonly pipeliningClients: number
   /** Share of the clients that answer reads by themselves for which they have a delegation. */
   readonly cachingClients: number
   /**
@@ -80,6 +82,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   sessionTimeoutMs: 2_000,
   thinkMs: [5, 50],
   plainClients: 0,
+  pipeliningClients: 0,
   cachingClients: 0,
   trustedCaches: false,
   delegationMs: 1_000,

@@ -10,6 +10,7 @@ import { PATHS } from '../runtime/cluster-znodes.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
 import { HistoryRecorder } from './client/history.ts'
 import { KeyGroups } from './client/key-groups.ts'
+import { Pipelines } from './client/pipelines.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedHistory, WeakReadViolation } from './client/weak-reads.ts'
 import { Workload } from './client/workload.ts'
@@ -44,6 +45,8 @@ const LINGER_MS = 300
  * that are gone.
  */
 const QUORUM_BATCH_MS = 500
+/** Pipelines fill a session this small, so that the head answers OVERLOADED. */
+const SESSION_RESULTS_FEW = 16
 
 interface SimClusterOptions {
   readonly rng: Rng
@@ -94,6 +97,8 @@ export class SimCluster extends World {
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly Workload[]
   readonly clients: readonly SimClient[]
+  /** The last clients also pipeline their writes. */
+  readonly pipelines = new Map<SimClient, Pipelines>()
   readonly znodes: ZnodeRun
   readonly znodeClients: readonly ZnodeWorkload[]
   readonly operator: SimOperator
@@ -139,6 +144,8 @@ export class SimCluster extends World {
     this.groups = new KeyGroups(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
+    for (const client of this.clients.filter((_, i) => this.#pipelines(i)))
+      this.pipelines.set(client, new Pipelines(client))
     this.znodes = new ZnodeRun(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
     this.znodeClients = Array.from({ length: znodeClients }, (_, i) => this.#makeZnodeClient(i))
     this.operator = new SimOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
@@ -221,6 +228,7 @@ export class SimCluster extends World {
           delegationMs: this.shape.delegationMs,
           valueBytesMax: SIM_VALUE_BYTES_MAX,
           retainedBytesMax,
+          ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
           heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
           retryMs: CHAIN_LIMITS.retryMs * pace,
           stallMs: CHAIN_LIMITS.stallMs * pace,
@@ -247,13 +255,18 @@ export class SimCluster extends World {
     return clients - client <= cachingClients * clients
   }
 
+  #pipelines(client: number): boolean {
+    return this.shape.clients - client <= this.shape.pipeliningClients
+  }
+
   #makeClient(index: number): SimClient {
     const { codec, plainClients, clients, lostRecalls } = this.shape
     return new SimClient({
       network: this.network,
       process: this.addProcess(`client-${index + 1}`),
       servers: this.servers.map(({ name }) => name),
-      exactlyOnce: index >= plainClients * clients,
+      exactlyOnce: index >= plainClients * clients || this.#pipelines(index),
+      ...(this.#pipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_FEW }),
       caches: this.#caches(index),
       lostRecalls,
       codec,
@@ -325,6 +338,7 @@ export class SimCluster extends World {
     this.znodeClients.find((one) => one.name === name)?.start()
     const index = this.clients.findIndex(({ process }) => process.name === name)
     this.workloads[index]?.start()
+    for (const [client, pipelines] of this.pipelines) if (client.process.name === name) pipelines.start()
   }
 
   #startCoordinator(coordinator: SimCoordinator): void {

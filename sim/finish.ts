@@ -31,7 +31,7 @@ export async function mustSoon(
  * looked at once more.
  */
 export async function finish(cluster: SimCluster): Promise<void> {
-  const all = [...cluster.workloads, ...cluster.znodeClients]
+  const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
   for (const workload of all) workload.finish()
   await mustSoon(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
     all.every(({ open }) => open === 0),

@@ -65,6 +65,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       ...shape,
       clients: plan.clients,
       followsTimeout: plan.kinds.includes('session-timeout'),
+      // Versions tell the order of writes only while none is lost.
+      pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
       znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
     },
     environment: plan.environment,
@@ -104,6 +106,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     sessionTimeoutMs: rng.pick([1000, 2000, 2000, 4000]),
     thinkMs: rng.pick([HASTE, [10, 300], [20, 600], [50, 1500]] as const),
     plainClients: rng.pick([0, 0.25, 1]),
+    pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
     trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 4_000]),

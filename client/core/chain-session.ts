@@ -55,8 +55,14 @@ export class ChainSession<Request> {
   }
 
   /** Returns the present identity of a write. A retry has the same number, and a newer `answeredBelow`. */
-  identity(session: SessionId, requestNumber: RequestNumber): RequestIdentity {
-    return { session, requestNumber, answeredBelow: asRequestNumber(this.#answeredBelow) }
+  identity(
+    session: SessionId,
+    requestNumber: RequestNumber,
+    after: readonly RequestNumber[] | null,
+  ): RequestIdentity {
+    const answeredBelow = asRequestNumber(this.#answeredBelow)
+    if (after === null) return { session, requestNumber, answeredBelow }
+    return { session, requestNumber, answeredBelow, after }
   }
 
   /** Notes that this number will not be tried again, because it was answered or given up. */

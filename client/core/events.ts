@@ -48,6 +48,11 @@ export interface WriteOperation extends OperationBase {
   readonly type: 'write'
   readonly destination: Destination
   readonly command: WriteCommand
+  /**
+   * The write takes effect behind the earlier writes of these lanes. Absent: its lanes are the slots of its
+   * keys. A caller's own lanes are numbered from `SLOT_COUNT`.
+   */
+  readonly lanes?: readonly number[]
 }
 
 interface StatusOperation extends OperationBase {

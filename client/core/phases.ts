@@ -11,6 +11,8 @@
 export type Phase =
   /** It waits for its chain's session, or for room in the session's window. */
   | 'queued'
+  /** It waits for an earlier write of one of its lanes (`write-order.ts`). */
+  | 'held'
   /** A try is under way, and may still be answered. */
   | 'in-flight'
   /** It waits for a pause to end, or for a newer configuration of its chain. */
@@ -39,6 +41,7 @@ type Next =
 
 export const NEXT: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Next>>>> = {
   queued: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
+  held: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   'in-flight': {
     refused: 'retry',
     lost: 'retry-if-harmless',

@@ -1,4 +1,3 @@
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import {
   asMillis,
@@ -13,6 +12,7 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { ChainSession } from './chain-session.ts'
 import type { Operation, Rng } from './events.ts'
 import { Health } from './health.ts'
+import { type LanePosition, Lanes } from './lanes.ts'
 import { type ClientLimits, checkLimits } from './limits.ts'
 import type { Phase } from './phases.ts'
 import { type CacheLimits, type DelegationTime, ReadCache } from './read-cache.ts'
@@ -55,6 +55,8 @@ export interface Request {
   session: ChainSession<Request> | null
   sessionId: SessionId | null
   requestNumber: RequestNumber | null
+  /** Where a write stands in its lanes. It is empty for a request that keeps no order. */
+  positions: readonly LanePosition<Request>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** The session that this request opens for the client itself. Null: it is an application's request. */
   readonly opens: ChainSession<Request> | null
@@ -81,6 +83,11 @@ export interface ClientState {
   /** Requests by the number of each try that may still be answered. */
   readonly calls: ShortLivedMap<number, Request>
   readonly waiting: Set<Request>
+  readonly lanes: Lanes<Request>
+  /** Held writes that try again at the end of this step. */
+  readonly released: Request[]
+  /** Sessions whose queued writes may get numbers at the end of this step. */
+  readonly draining: ChainSession<Request>[]
   /** Answers that this client may repeat by itself; null: it asks a replica each time. */
   readonly cache: ReadCache | null
   /** How long the delegations of each replica last, by its server and chain. */
@@ -125,6 +132,9 @@ export function createClientState(options: ClientOptions): ClientState {
     sessions: new Map(),
     calls: new ShortLivedMap(),
     waiting: new Set(),
+    lanes: new Lanes(),
+    released: [],
+    draining: [],
     cache: options.cache ? new ReadCache(options.cache) : null,
     delegations: new Map(),
     sleptAtMs: Number.NEGATIVE_INFINITY,
@@ -143,6 +153,7 @@ export function createClientState(options: ClientOptions): ClientState {
 }
 
 const NOBODY: readonly string[] = []
+const NO_POSITIONS: readonly LanePosition<Request>[] = []
 
 export const createRequest = (
   state: ClientState,
@@ -168,6 +179,7 @@ export const createRequest = (
   session: null,
   sessionId: null,
   requestNumber: null,
+  positions: NO_POSITIONS,
   lastFailure: null,
   opens,
 })
@@ -188,9 +200,3 @@ export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Requ
 export const mayHaveHappened = (request: Request): boolean =>
   request.operation.type === 'write' &&
   (request.inDoubt || request.phase === 'in-flight' || request.unanswered !== null)
-
-export function identityOf(request: Request): RequestIdentity | null {
-  const { session, sessionId, requestNumber } = request
-  if (session === null || sessionId === null || requestNumber === null) return null
-  return session.identity(sessionId, requestNumber)
-}

@@ -16,6 +16,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './delegated-reads.ts'
 import { describe } from './describe.ts'
 import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
+import { lanesOf } from './lanes.ts'
 import { adoptMap, askForMap, mapArrived, mapRequestLost, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
 import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
@@ -23,6 +24,7 @@ import {
   beginAnew,
   complete,
   dispatch,
+  dispatchReleased,
   dropIdentity,
   endTry,
   fail,
@@ -30,6 +32,7 @@ import {
   send,
   wait,
 } from './tries.ts'
+import { allBefore, hold } from './write-order.ts'
 
 /** Applies one event. Same state and event, same effects. Mutates `state` and `out`, nothing else. */
 export function step(state: ClientState, event: ClientEvent, out: ClientOutbox): void {
@@ -61,6 +64,7 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
     default:
       unreachable(event)
   }
+  dispatchReleased(state, out)
 }
 
 function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): void {
@@ -84,7 +88,10 @@ function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): 
   state.outstandingCount++
   state.outstandingBytes += operation.bytes
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) wantMap(state, out)
-  dispatch(state, createRequest(state, operation, null), out)
+  const request = createRequest(state, operation, null)
+  if (operation.type === 'write' && state.exactlyOnce)
+    request.positions = lanesOf(operation).map((lane) => state.lanes.join(lane, request))
+  dispatch(state, request, out)
 }
 
 function onMessage(state: ClientState, from: string, message: ServerMessage, out: ClientOutbox): void {
@@ -203,7 +210,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     return
   }
   endTry(request, { mayBeAnswered: false })
-  request.lastFailure = failure
+  if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_LAPSED') return onSessionLapsed(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
@@ -212,6 +219,11 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
       return fail(state, request, failure, out)
     case 'after-backoff':
       return wait(state, request, { refresh: false }, out)
+    case 'after-earlier':
+      // If all earlier writes have been sent again since this try, or have ended, nothing else will wake it.
+      return allBefore(request, (earlier) => earlier.call > call)
+        ? dispatch(state, request, out)
+        : hold(state, request)
     case 'after-refresh':
     case 'if-idempotent':
       return onTryEnded(state, request, isDefinite ? 'refused' : 'lost', out)
@@ -238,7 +250,7 @@ function onSessionLapsed(state: ClientState, request: Request, out: ClientOutbox
     const message = 'its session has lapsed, and with it what became of an earlier try'
     return fail(state, request, { code: 'SESSION_LAPSED', message }, out)
   }
-  dropIdentity(request)
+  dropIdentity(state, request)
   dispatch(state, request, out)
 }
 
@@ -343,6 +355,8 @@ function onDeadline(state: ClientState, request: Request, out: ClientOutbox): vo
   const { lastFailure, phase, server } =
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
   const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
+  if (phase === 'held' && lastFailure === null)
+    return fail(state, request, { code: 'TIMEOUT', message: `an earlier write has not ended${limit}` }, out)
   if (phase === 'in-flight' || lastFailure === null) {
     const asked = server === null ? 'no server to ask was found' : `no reply from ${server}`
     return fail(state, request, { code: 'TIMEOUT', message: `${asked}${limit}` }, out)

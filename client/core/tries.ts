@@ -11,14 +11,16 @@ import { wantsDelegation } from './delegated-reads.ts'
 import { describe } from './describe.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
 import { wantMap } from './map-refresh.ts'
+import { type ClientState, createRequest, mayHaveHappened, type Request, sessionOf } from './state.ts'
 import {
-  type ClientState,
-  createRequest,
+  allBefore,
+  getsNumberFirst,
+  hold,
   identityOf,
-  mayHaveHappened,
-  type Request,
-  sessionOf,
-} from './state.ts'
+  isNumberedBefore,
+  isOnItsWay,
+  releaseNext,
+} from './write-order.ts'
 
 /** The client's own requests have this id. */
 const NOBODY = 0 as RequestId
@@ -73,7 +75,7 @@ function findChain(
     return false
   }
   if (!isMoved) return true
-  dropIdentity(request)
+  dropIdentity(state, request)
   request.chain = chain
   request.session = sessionOf(state, chain)
   return true
@@ -121,6 +123,7 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
   if (route === null || session === null || chain === null)
     return wait(state, request, { refresh: true }, out)
   if (needsNumber(state, request, session)) {
+    if (!allBefore(request, getsNumberFirst)) return hold(state, request)
     if (session.id === null || session.queue.length > 0 || !session.hasRoom) {
       request.wakeAtMs = request.deadlineMs
       request.phase = 'queued'
@@ -132,9 +135,34 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
     request.sessionId = session.id
     request.requestNumber = session.takeNumber()
   }
+  if (request.requestNumber !== null && !request.settles) {
+    if (!allBefore(request, isNumberedBefore)) {
+      // An earlier write has lost its number, so this one needs a new number, too, behind that one's.
+      if (!mayHaveHappened(request)) {
+        dropIdentity(state, request)
+        return dispatchWrite(state, request, out)
+      }
+      request.settles = true
+    } else if (!allBefore(request, isOnItsWay)) return hold(state, request)
+  }
   if (route.head === null) return wait(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
   send(state, request, route.head, out)
+  releaseNext(state, request)
+}
+
+/**
+ * Ends a step: goes on with the writes whose reason to wait may have ended. Each of them may release the
+ * next, thousands in a row, so this is a loop and no recursion.
+ */
+export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
+  const { released, draining } = state
+  while (released.length > 0 || draining.length > 0) {
+    const request = released.pop()
+    const session = request === undefined ? draining.pop() : undefined
+    if (request?.phase === 'held' && state.waiting.has(request)) dispatch(state, request, out)
+    if (session !== undefined) drainQueue(state, session, out)
+  }
 }
 
 /**
@@ -276,14 +304,16 @@ export function beginAnew(state: ClientState, request: Request, out: ClientOutbo
   request.unanswered = null
   request.inDoubt = false
   request.lastFailure = { code: 'WRONG_CHAIN', message: 'its slot has moved to another chain' }
-  dropIdentity(request)
+  dropIdentity(state, request)
   dispatch(state, request, out)
 }
 
-export function dropIdentity(request: Request): void {
+export function dropIdentity(state: ClientState, request: Request): void {
   const { session, sessionId, requestNumber } = request
-  if (session !== null && sessionId !== null && requestNumber !== null)
-    session.retire(sessionId, requestNumber)
+  if (session === null || sessionId === null || requestNumber === null) return
+  session.retire(sessionId, requestNumber)
+  if (session.queue.length > 0) state.draining.push(session)
+  releaseNext(state, request)
   request.sessionId = null
   request.requestNumber = null
 }
@@ -301,7 +331,6 @@ export function complete(
     request.opens.open(asSessionId(result.version))
     drainQueue(state, request.opens, out)
   }
-  afterSettling(state, request, out)
 }
 
 /** Ends a request with an error. Its outcome is definite only if no try can have taken effect. */
@@ -321,7 +350,6 @@ export function fail(
     const outcome = isWrite ? { outcome: doubt ? ('indefinite' as const) : ('definite' as const) } : {}
     out.fail(request.operation.id, new StoreError(failure.code, message, outcome))
   }
-  afterSettling(state, request, out)
 }
 
 /** Fails the writes that need a session, because it cannot be opened. */
@@ -345,13 +373,10 @@ function forget(state: ClientState, request: Request): void {
   if (request.call !== 0) state.calls.delete(request.call)
   if (request.unanswered !== null) for (const call of request.unanswered) state.calls.delete(call)
   state.waiting.delete(request)
-  dropIdentity(request)
+  dropIdentity(state, request)
+  releaseNext(state, request)
+  for (const position of request.positions) state.lanes.leave(position)
   if (request.opens !== null) return
   state.outstandingCount--
   state.outstandingBytes -= request.operation.bytes
-}
-
-function afterSettling(state: ClientState, request: Request, out: ClientOutbox): void {
-  const { session } = request
-  if (session !== null && session.queue.length > 0) drainQueue(state, session, out)
 }

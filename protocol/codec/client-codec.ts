@@ -6,7 +6,16 @@
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../client-messages.ts'
 import type { ChangesResult, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'
 import { isErrorCode } from '../errors.ts'
-import { asChainId, asRequestNumber, asSeq, asSessionId, type ChainId, type Key, NO_SEQ } from '../ids.ts'
+import {
+  asChainId,
+  asRequestNumber,
+  asSeq,
+  asSessionId,
+  type ChainId,
+  type Key,
+  NO_SEQ,
+  type RequestNumber,
+} from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CLIENT_MESSAGES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
 import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
@@ -236,17 +245,22 @@ function writeIdentity(to: FieldWriter, identity: RequestIdentity | null): void 
   to.count(identity.session)
   to.count(identity.requestNumber)
   to.count(identity.answeredBelow)
+  to.list(identity.after ?? NO_NUMBERS, writeNumber)
 }
 
 function readIdentity(reader: FieldReader): RequestIdentity | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
-  return {
-    session: asSessionId(session),
-    requestNumber: asRequestNumber(reader.count()),
-    answeredBelow: asRequestNumber(reader.count()),
-  }
+  const requestNumber = readNumber(reader)
+  const answeredBelow = readNumber(reader)
+  const after = reader.list(readNumber)
+  if (after.length === 0) return { session: asSessionId(session), requestNumber, answeredBelow }
+  return { session: asSessionId(session), requestNumber, answeredBelow, after }
 }
+
+const NO_NUMBERS: readonly RequestNumber[] = []
+const writeNumber = (to: FieldWriter, number: RequestNumber): void => to.count(number)
+const readNumber = (reader: FieldReader): RequestNumber => asRequestNumber(reader.count())
 
 function readClientMessage(reader: FieldReader): ClientMessage {
   const kind = reader.byte()

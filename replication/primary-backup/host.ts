@@ -36,6 +36,10 @@ export class PrimaryBackupHost extends OutboxHost {
     return { ...status, role, members: config?.members ?? [], joining: config?.joining ?? null }
   }
 
+  get writesLogged(): number {
+    return this.star.replica.counters.writes
+  }
+
   restore(records: readonly LogRecord[]): void {
     restoreReplica(this.star.replica, records, this)
   }

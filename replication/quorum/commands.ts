@@ -33,24 +33,28 @@ export type QuorumCommand =
   /** Ends client sessions that have been silent for too long. */
   | { readonly type: 'lapse'; readonly sessions: readonly SessionId[] }
 
-/** `usersWrite` begins with its owner. Older logs contain writes without one. */
-const KIND = { write: 0, expire: 1, lapse: 2, usersWrite: 3, 'empty-graves': 4 } as const
+/**
+ * `usersWrite` begins with its owner. Older logs contain writes without one. `orderedWrite` begins with its
+ * owner, and its identity ends with the requests that it follows.
+ */
+const KIND = { write: 0, expire: 1, lapse: 2, usersWrite: 3, 'empty-graves': 4, orderedWrite: 5 } as const
 /** Stands for "no session", because sessions start from 1. */
 const NO_SESSION = 0
 
 export function encodeCommand(command: QuorumCommand): Uint8Array {
   const to = beginBody()
-  const isUsers = command.type === 'write' && command.owner !== OPERATORS
-  to.byte(isUsers ? KIND.usersWrite : KIND[command.type])
-  if (isUsers) to.text(command.owner)
+  const kind = kindOf(command)
+  to.byte(kind)
   switch (command.type) {
     case 'write': {
       const { identity } = command
+      if (kind !== KIND.write) to.text(command.owner)
       to.millis(command.wallMs)
       to.count(identity?.session ?? NO_SESSION)
       if (identity !== null) {
         to.count(identity.requestNumber)
         to.count(identity.answeredBelow)
+        if (identity.after !== undefined) to.list(identity.after, (each, number) => each.count(number))
       }
       writeWriteCommand(to, command.command)
       break
@@ -70,15 +74,22 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
   return to.end()
 }
 
+function kindOf(command: QuorumCommand): number {
+  if (command.type !== 'write') return KIND[command.type]
+  if (command.identity?.after !== undefined) return KIND.orderedWrite
+  return command.owner === OPERATORS ? KIND.write : KIND.usersWrite
+}
+
 /** @throws {CodecError} the bytes do not come from `encodeCommand`. */
 export function decodeCommand(bytes: Uint8Array): QuorumCommand {
   const reader = new FieldReader(bytes)
   const kind = reader.byte()
   switch (kind) {
     case KIND.write:
-    case KIND.usersWrite: {
-      const owner = kind === KIND.usersWrite ? reader.text() : OPERATORS
-      const [wallMs, identity] = [reader.millis(), readIdentity(reader)]
+    case KIND.usersWrite:
+    case KIND.orderedWrite: {
+      const owner = kind === KIND.write ? OPERATORS : reader.text()
+      const [wallMs, identity] = [reader.millis(), readIdentity(reader, kind === KIND.orderedWrite)]
       return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }
     }
     case KIND.expire:
@@ -92,12 +103,13 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
   }
 }
 
-function readIdentity(reader: FieldReader): RequestIdentity | null {
+function readIdentity(reader: FieldReader, isOrdered: boolean): RequestIdentity | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
   return {
     session: asSessionId(session),
     requestNumber: asRequestNumber(reader.count()),
     answeredBelow: asRequestNumber(reader.count()),
+    ...(isOrdered && { after: reader.list((each) => asRequestNumber(each.count())) }),
   }
 }

@@ -135,6 +135,10 @@ export class QuorumHost extends OutboxHost {
     return { epoch: this.config?.epoch ?? epochOf(term), last: raft?.log.last ?? at.seq, commit: at.seq }
   }
 
+  get writesLogged(): number {
+    return this.#proposalCount
+  }
+
   get nowMs(): Millis {
     return this.#nowMs
   }

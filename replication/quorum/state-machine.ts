@@ -10,6 +10,7 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProcedureState, Procedures } from '../../chain/procedures.ts'
 import { failure } from '../../chain/refusals.ts'
 import { shareOf } from '../../chain/session-places.ts'
+import { refuseUnlessLogged } from '../../chain/write-order.ts'
 import { openingOf, originOf } from '../../chain/write-path.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, Versioned, WriteResult } from '../../protocol/commands.ts'
@@ -135,10 +136,11 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
  */
 function answerWithout(
   store: CleanStore,
-  { session, requestNumber, answeredBelow }: RequestIdentity,
+  identity: RequestIdentity,
   owner: string,
   limits: ChainLimits,
 ): WriteResult | Failure | null {
+  const { session, requestNumber, answeredBelow } = identity
   const results = store.results(session)
   if (results?.owner !== owner)
     return failure('SESSION_LAPSED', `client session ${session} lapsed after being idle, or never was yours`)
@@ -150,7 +152,8 @@ function answerWithout(
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
   // Never refuse the lowest request without an answer: its answer lets the others be forgotten.
-  if (!isFull || requestNumber === answeredBelow) return null
+  if (!isFull || requestNumber === answeredBelow)
+    return refuseUnlessLogged(identity, (earlier) => results.result(earlier))
   return failure(
     'OVERLOADED',
     `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,

@@ -64,12 +64,16 @@ export class LocalCalls {
   /**
    * Writes without an identity, so the caller must not repeat a write that got no answer. `done` is as for
    * `read`.
+   *
+   * @returns whether the write has its position in the log, so that no later one can overtake it.
    */
-  write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): void {
+  write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
     const hosted = this.#hostOf(chain, keysOfCommand(command), done)
-    if (hosted === null) return
+    if (hosted === null) return false
+    const before = hosted.writesLogged
     const request = this.#begin(done as Done, kindOfWrite(command))
     hosted.step({ type: 'write', request, owner: OPERATORS, identity: null, command })
+    return hosted.writesLogged > before
   }
 
   /** Asks this server's replica for changes. `done` is as for `read`, and may be called much later. */

@@ -78,6 +78,8 @@ export interface HostedReplica {
    */
   readonly held: ServerRegistration['holds'][ChainId] | null
   readonly status: ReplicaStatus
+  /** A count that grows whenever a write gets its position in the log. */
+  readonly writesLogged: number
   /** Whether nothing has changed since the last tick, and the next one may come late. Absent: it may not. */
   readonly isIdle?: boolean
   /** Whether a read, or a question on behalf of one, has come lately. */
@@ -126,6 +128,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   abstract readonly config: ChainConfig | null
   abstract readonly held: HostedReplica['held']
   abstract readonly status: ReplicaStatus
+  abstract readonly writesLogged: number
   abstract restore(records: readonly LogRecord[]): void
   /** Makes one step of the core. */
   protected abstract run(event: ReplicaEvent): void
@@ -227,6 +230,10 @@ export class ReplicaHost extends OutboxHost {
 
   get status(): ReplicaStatus {
     return replicaStatus(this.replica)
+  }
+
+  get writesLogged(): number {
+    return this.replica.counters.writes
   }
 
   restore(records: readonly LogRecord[]): void {

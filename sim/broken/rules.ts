@@ -1,5 +1,6 @@
 import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
+import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { SESSION_RULES } from './session-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
@@ -9,6 +10,7 @@ import { ZNODE_RULES } from './znode-rules.ts'
 export const BROKEN_RULES = {
   ...CHAIN_RULES,
   ...SLOT_RULES,
+  ...ORDER_RULES,
   ...DELEGATION_RULES,
   ...SESSION_RULES,
   ...RAFT_RULES,

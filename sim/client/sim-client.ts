@@ -22,6 +22,8 @@ interface SimClientOptions {
   readonly servers: readonly string[]
   /** False: writes carry no identity, and one without an answer ends as indefinite. */
   readonly exactlyOnce: boolean
+  /** Default: that of `CLIENT_LIMITS`. */
+  readonly sessionWindowMax?: number
   /** A timeout may be noticed late by this much. */
   readonly tickMs: number
   /** True: messages are encoded and decoded. */
@@ -67,6 +69,7 @@ export class SimClient implements ClientOutbox {
   /** Begins a life. It knows nothing of earlier ones. */
   boot(): void {
     const { network, process, servers, exactlyOnce, caches } = this.#options
+    const { sessionWindowMax = CLIENT_LIMITS.sessionWindowMax } = this.#options
     process.start(() => {
       process.onCrash(() => this.#ended())
       this.#state = createClientState({
@@ -74,7 +77,7 @@ export class SimClient implements ClientOutbox {
         rng: process.rng.fork(`core ${process.life}`),
         zone: null,
         exactlyOnce,
-        limits: CLIENT_LIMITS,
+        limits: { ...CLIENT_LIMITS, sessionWindowMax },
         cache: caches ? SMALL_CACHE : null,
       })
       this.#transport = new SimTransport({

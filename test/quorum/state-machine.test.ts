@@ -33,7 +33,7 @@ class Machine {
 
   write(
     command: WriteCommand,
-    request?: { session: SessionId; number: number; below?: number },
+    request?: { session: SessionId; number: number; below?: number; after?: number },
     wallMs = 1_000,
   ) {
     const identity =
@@ -43,6 +43,7 @@ class Machine {
             session: request.session,
             requestNumber: asRequestNumber(request.number),
             answeredBelow: asRequestNumber(request.below ?? 1),
+            ...(request.after !== undefined && { after: [asRequestNumber(request.after)] }),
           }
     return this.apply({ type: 'write', wallMs: asMillis(wallMs), owner: OPERATORS, identity, command })
   }
@@ -57,6 +58,17 @@ const put = (text: string, atWallMs = 0): WriteCommand => ({
 })
 
 describe('the state machine of a quorum', () => {
+  test('WriteOrder: a write takes effect only behind the write that it names', () => {
+    const machine = new Machine()
+    machine.write({ type: 'open-session' })
+    const session = asSessionId(1)
+    expect(machine.write(put('2'), { session, number: 2, after: 1 })).toMatchObject({ code: 'OUT_OF_ORDER' })
+    expect(machine.store.get(KEY)).toBeNull()
+    machine.write(put('1'), { session, number: 1 })
+    machine.write(put('2'), { session, number: 2, after: 1 })
+    expect(machine.store.get(KEY)?.value).toEqual(value('2'))
+  })
+
   test('versions are log indexes, and no-ops move the position', () => {
     const machine = new Machine()
     machine.apply(null)

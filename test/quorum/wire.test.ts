@@ -66,6 +66,18 @@ describe('commands', () => {
   const commands: readonly QuorumCommand[] = [
     {
       type: 'write',
+      wallMs: asMillis(1),
+      owner: OPERATORS,
+      identity: {
+        session: asSessionId(8),
+        requestNumber: asRequestNumber(300),
+        answeredBelow: asRequestNumber(2),
+        after: [asRequestNumber(2), asRequestNumber(299)],
+      },
+      command: { type: 'delete', key: asKey('k'), condition: null },
+    },
+    {
+      type: 'write',
       wallMs: asMillis(1_700_000_000_000.5),
       owner: OPERATORS,
       identity: {

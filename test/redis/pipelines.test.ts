@@ -130,7 +130,7 @@ describe('pipelines', () => {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
     let onWay = 0
     store.mockImplementation(function (this: LocalStore, chain, command, done) {
-      write.call(this, chain, command, (result) => {
+      return write.call(this, chain, command, (result) => {
         onWay ||= store.mock.calls.length
         done(failure ?? result)
       })

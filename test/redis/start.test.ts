@@ -15,6 +15,7 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
   const view = new ClusterView()
   const store: RedisStore = {
     sizeAtHead: () => null,
+    openLane: () => ({ mayFollow: () => false, write: nothing }),
     ...{ id: asServerId('n1'), view, startTurn: nothing, read: nothing, write: nothing, changes: nothing },
     ...{ tellOthers: nothing, onTold: nothing, keyCount: () => null, committed: () => 0 },
   }

@@ -247,7 +247,7 @@ export class ScenarioWorld {
 
   /**
    * `put a 1 if-absent as r1 from 1/3/2 of ann`: session 1, its third request, all below 2 answered; the user
-   * is ann.
+   * is ann. More numbers, as in `1/3/2/2`, are the requests that it follows.
    */
   #write(given: readonly string[]): ReplicaEvent {
     const words = [...given]
@@ -255,7 +255,8 @@ export class ScenarioWorld {
     const ofAt = words.indexOf('of')
     const [, owner = OPERATORS] = ofAt < 0 ? [] : words.splice(ofAt, 2)
     const at = words.indexOf('from')
-    const [session = 0, number = 0, below = 1] = at < 0 ? [] : (words[at + 1] ?? '').split('/').map(Number)
+    const [session = 0, number = 0, below = 1, ...after] =
+      at < 0 ? [] : (words[at + 1] ?? '').split('/').map(Number)
     if (at >= 0) words.splice(at, 2)
     const identity =
       at < 0
@@ -264,6 +265,7 @@ export class ScenarioWorld {
             session: asSessionId(session),
             requestNumber: asRequestNumber(number),
             answeredBelow: asRequestNumber(below),
+            ...(after.length > 0 && { after: after.map(asRequestNumber) }),
           }
     return { type: 'write', request, owner, identity, command: this.#command(words) }
   }
@@ -286,7 +288,8 @@ export class ScenarioWorld {
       case 'expire':
         return { type: 'expire', key, atWallMs: this.#wall(Number(second)) }
       case 'open-session':
-        return { type: 'open-session' }
+      case 'settle':
+        return { type: name }
       case 'transaction':
         return this.#transaction([first, second, ...more])
       default:

@@ -11,7 +11,8 @@ import type {
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import type { ReadDone, RedisStore, WriteDone } from './store.ts'
+import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
+import { LocalLane } from './write-lane.ts'
 
 export class LocalStore implements RedisStore {
   readonly #server: DataServer
@@ -36,8 +37,13 @@ export class LocalStore implements RedisStore {
     this.#server.local.read(chain, command, done)
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
-    this.#server.local.write(chain, command, done)
+  /** @returns whether the write has its position in the log. */
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): boolean {
+    return this.#server.local.write(chain, command, done)
+  }
+
+  openLane(): WriteLane {
+    return new LocalLane(this)
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {

@@ -26,6 +26,7 @@ import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Done, DoorServices, RedisSession, Transaction } from './session.ts'
 import { LIMITS } from './settings.ts'
+import type { WriteLane } from './store.ts'
 import { isTracked } from './tracking.ts'
 
 /** Requests that the store carries out in one piece. */
@@ -53,6 +54,7 @@ export class Pipeline {
   readonly #session: RedisSession
   readonly #door: DoorServices
   readonly #answered: () => void
+  readonly #lane: WriteLane
   /** Complete batches in order: either writes, which have all been sent, or reads, which go one at a time. */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
@@ -66,6 +68,7 @@ export class Pipeline {
     this.#session = session
     this.#door = session.door
     this.#answered = answered
+    this.#lane = session.door.store.openLane()
   }
 
   get isEmpty(): boolean {
@@ -218,7 +221,7 @@ export class Pipeline {
     if (last === undefined) return this.#growing === null
     // Each connection of a busy user goes on with one write at a time, which leaves room for other users.
     if (this.#door.writesOnWay.isFull(this.#session.principal)) return false
-    return last.isAtHead && last.chain === chain && this.#batches.length < LIMITS.writesMax
+    return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
   }
 
   /**
@@ -244,7 +247,7 @@ export class Pipeline {
       const command = writeOf(batch, session)
       const user = session.principal
       writesOnWay.add(user, 1)
-      return store.write(chain, command, (result) => {
+      return this.#lane.write(chain, command, (result) => {
         writesOnWay.add(user, -1)
         this.#end(batch, outcomeOf(command, withoutDoubt(batch, result), session))
       })

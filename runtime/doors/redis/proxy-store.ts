@@ -13,18 +13,18 @@ import type {
   ChangesResult,
   Failure,
   ReadCommand,
-  ReadResult,
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
 import { ERRORS, type StoreError } from '../../../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { SLOT_COUNT, slotOf } from '../../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { RedisPorts } from './ports.ts'
-import type { ReadDone, RedisStore, WriteDone } from './store.ts'
+import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
+import { isElsewhere, ProxyLane } from './write-lane.ts'
 
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
@@ -46,8 +46,9 @@ export class ProxyStore implements RedisStore {
   readonly #options: ProxyStoreOptions
   /** The client, which is opened when it is first needed. */
   #engine: Promise<Engine> | null = null
-  /** The number of each chain's writes that were given to that client, and have not ended. */
-  readonly #passedOn = new Map<ChainId, number>()
+  /** The writes that were given to that client and have not ended, and their size. */
+  readonly #forwarded = { count: 0, bytes: 0 }
+  #nextLane = SLOT_COUNT
 
   constructor(options: ProxyStoreOptions) {
     this.#local = options.local
@@ -102,16 +103,25 @@ export class ProxyStore implements RedisStore {
   }
 
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
-    if (this.view.config(chain)?.members[0]?.server !== this.id)
-      return this.#writeElsewhere(chain, command, done)
-    this.#local.write(chain, command, (result) => {
-      if (isElsewhere(result)) this.#writeElsewhere(chain, command, done)
-      else done(result)
+    this.openLane().write(chain, command, done)
+  }
+
+  /** Each connection has its own lane in the client, so no connection waits for the writes of another. */
+  openLane(): WriteLane {
+    const lanes = [this.#nextLane++]
+    return new ProxyLane({
+      local: this.#local.openLane(),
+      configOf: (chain) => this.view.config(chain),
+      isHead: (config) => config?.members[0]?.server === this.id,
+      forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
+      hasRoom: () =>
+        this.#forwarded.count < CLIENT_LIMITS.outstandingMax / 2 &&
+        this.#forwarded.bytes < CLIENT_LIMITS.outstandingBytesMax / 2,
     })
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
-    return this.#passedOn.get(chain) ? null : this.#local.sizeAtHead(chain, key)
+    return this.#local.sizeAtHead(chain, key)
   }
 
   #readElsewhere<Result>(
@@ -126,15 +136,18 @@ export class ProxyStore implements RedisStore {
     this.#submit((id) => ({ id, timeoutMs: TIMEOUT_MS, ...request }), done)
   }
 
-  #writeElsewhere(chain: ChainId, command: WriteCommand, onEnd: WriteDone): void {
-    const count = (by: number) => this.#passedOn.set(chain, (this.#passedOn.get(chain) ?? 0) + by)
-    const done: WriteDone = (result) => {
-      count(-1)
-      onEnd(result)
-    }
-    count(1)
+  #writeElsewhere(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteDone): void {
     const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
-    this.#submit((id) => ({ id, type: 'write', destination, command, bytes, timeoutMs: TIMEOUT_MS }), done)
+    this.#forwarded.count++
+    this.#forwarded.bytes += bytes
+    this.#submit<WriteResult>(
+      (id) => ({ id, type: 'write', destination, command, lanes, bytes, timeoutMs: TIMEOUT_MS }),
+      (result) => {
+        this.#forwarded.count--
+        this.#forwarded.bytes -= bytes
+        done(result)
+      },
+    )
   }
 
   /** Gives a request to the client. The order of calls is kept, and so that of a connection's requests. */
@@ -190,9 +203,6 @@ function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | W
   const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
   return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
 }
-
-const isElsewhere = (result: ReadResult | WriteResult | Failure): boolean =>
-  result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'
 
 /** After many retries, tells the application to retry later, unless the write may have happened. */
 function failureOf(error: StoreError): Failure {

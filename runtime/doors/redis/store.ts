@@ -14,6 +14,14 @@ import type { ClusterView } from '../../server/cluster-view.ts'
 export type ReadDone = (result: ReadResult | Failure) => void
 export type WriteDone = (result: WriteResult | Failure) => void
 
+/** Carries the writes of one connection, which take effect in the order of the calls of `write`. */
+export interface WriteLane {
+  /** Whether a write to this chain may be given now, although earlier ones have not ended. */
+  mayFollow(chain: ChainId): boolean
+  /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): void
+}
+
 /** Each `done` is called once, perhaps before the call returns. It must not call the store. */
 export interface RedisStore {
   readonly id: ServerId
@@ -21,7 +29,9 @@ export interface RedisStore {
   /** Tells the replicas the time. Call it once before handling requests that have arrived together. */
   startTurn(): void
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void
+  /** Makes a write that keeps no order with any other. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void
+  openLane(): WriteLane
   /**
    * Returns the size of a key's newest value, committed or not; -1: it is absent. Null: a write would
    * not take its place at once and behind all earlier ones, for example because the head is elsewhere.

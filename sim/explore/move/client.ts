@@ -67,7 +67,9 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientDeed> = {
     plainText([
       deed.result,
       deed.sent && { to: deed.sent.to, ...deed.sent.message, call: 0 },
-      [...state.sessions.values()].map((session) => session.identity(asSessionId(0), asRequestNumber(0))),
+      [...state.sessions.values()].map((session) =>
+        session.identity(asSessionId(0), asRequestNumber(0), null),
+      ),
       [...new Set([...state.calls.values(), ...state.waiting])].map((request) => {
         const { operation, phase, chain, requestNumber, epoch } = request
         const isInDoubt = request.inDoubt || request.unanswered !== null

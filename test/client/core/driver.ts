@@ -10,7 +10,7 @@ import type { ErrorCode, StoreError } from '../../../protocol/errors.ts'
 import { asKey, asMillis, asRequestId, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { slotOf } from '../../../protocol/slots.ts'
 
-type Sent = { readonly to: string; readonly message: ClientMessage }
+export type Sent = { readonly to: string; readonly message: ClientMessage }
 /** `Omit` for each member of a union. */
 type Timeless<Union> = Union extends unknown ? Omit<Union, 'nowMs'> : never
 
@@ -80,10 +80,11 @@ export class Driver implements ClientOutbox {
     this.step({ type: 'tick' })
   }
 
-  write(command: WriteCommand, timeoutMs = 10_000): number {
+  write(command: WriteCommand, timeoutMs = 10_000, lanes?: readonly number[]): number {
     const key = 'key' in command ? command.key : asKey('k')
     const destination = { type: 'slot', slot: slotOf(key) } as const
-    return this.#submit((id) => ({ type: 'write', id, destination, command, timeoutMs, bytes: 10 }))
+    const write = { destination, command, timeoutMs, bytes: 10, ...(lanes && { lanes }) }
+    return this.#submit((id) => ({ type: 'write', id, ...write }))
   }
 
   put(key = 'k', timeoutMs = 10_000): number {

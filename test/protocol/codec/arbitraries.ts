@@ -161,7 +161,11 @@ const map: Arbitrary<ClusterMap> = fc.record({
 })
 
 const call = count
-const identity = fc.record({ session, requestNumber, answeredBelow: requestNumber })
+const after = fc.array(requestNumber, { minLength: 1, maxLength: 3 })
+const identity = fc.record(
+  { session, requestNumber, answeredBelow: requestNumber, after },
+  { requiredKeys: ['session', 'requestNumber', 'answeredBelow'] },
+)
 const options = fc.record({ consistency, atLeast: one(fc.constant(asSeq(0)), seq) })
 
 export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(

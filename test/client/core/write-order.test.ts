@@ -1,0 +1,172 @@
+import { describe, expect, test } from 'vitest'
+import type { WriteResult } from '../../../protocol/commands.ts'
+import { asKey, asSeq } from '../../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, type Sent } from './driver.ts'
+
+const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
+const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
+  fakeMap(
+    [
+      fakeChain({ chain: 'c0', servers: ['n1'], epoch }),
+      fakeChain({ chain: 'c1', servers: ['n2'], epoch }),
+    ].map((config) => (config.chain === owner ? config : { ...config, slots: [] })),
+  )
+const NEVER = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
+
+/** Describes a write that was sent: its server, its command, its session and number, and what it follows. */
+function textOf({ to, message }: Sent): string {
+  if (message.type !== 'write') return message.type
+  const { command, identity } = message
+  const number = identity === null ? '' : ` ${identity.session}/${identity.requestNumber}`
+  return `${to} ${command.type}${number}${identity?.after === undefined ? '' : ` after ${identity.after}`}`
+}
+
+/** Takes what was sent, and checks it. */
+function sent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
+  const all = driver.takeRequests()
+  expect(all.map(textOf)).toEqual(texts)
+  return all as [Sent, Sent, Sent]
+}
+
+function answer(driver: Driver, { to, message }: Sent, result: WriteResult | number): void {
+  const written =
+    typeof result === 'number' ? ({ type: 'written', version: asSeq(result), number: null } as const) : result
+  driver.reply(to, { type: 'write-reply', call: message.call, result: written })
+}
+
+describe('WriteOrder: the client names the writes that a write follows', () => {
+  test('writes to one slot leave at once, and each names the unfinished one before it', () => {
+    const driver = Driver.inSession(map)
+    for (const key of ['{a}1', 'b', '{a}2']) driver.put(key)
+    const writes = ['{a}3', '{a}4', 'b'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
+    driver.write({ type: 'transaction', compares: [], reads: [], writes })
+    driver.put('b')
+    sent(
+      driver,
+      ...['n1 put 100/2', 'n1 put 100/3', 'n1 put 100/4 after 2'],
+      ...['n1 transaction 100/5 after 4,3', 'n1 put 100/6 after 5'],
+    )
+  })
+
+  test('a lane of the caller orders other keys, and does not wait for another lane', () => {
+    const driver = Driver.inSession(map)
+    const remove = (key: string) => ({ type: 'delete', key: asKey(key), condition: null }) as const
+    driver.write(remove('a'), 10_000, [SLOT_COUNT])
+    driver.write(remove('a'), 10_000, [SLOT_COUNT + 1])
+    driver.write(remove('b'), 10_000, [SLOT_COUNT])
+    sent(driver, 'n1 delete 100/2', 'n1 delete 100/3', 'n1 delete 100/4 after 2')
+  })
+
+  test('behind a write that pauses, later ones wait and then leave with it; other slots go on', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    driver.put()
+    const [first, second] = sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    driver.fails(first, 'OVERLOADED')
+    driver.fails(second, 'OUT_OF_ORDER')
+    driver.put()
+    driver.put('other')
+    sent(driver, 'n1 put 100/5')
+    driver.after(20)
+    sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2', 'n1 put 100/4 after 3')
+  })
+
+  test('a write that is refused after the earlier one was sent again follows at once', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    driver.put()
+    const [first, second] = driver.take() as [Sent, Sent]
+    driver.fails(first, 'OVERLOADED')
+    driver.after(20)
+    driver.fails(second, 'OUT_OF_ORDER')
+    sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+  })
+
+  test('if a write in the middle fails for good, the next one follows the one before it', () => {
+    const driver = Driver.inSession(map)
+    for (let i = 0; i < 3; i++) driver.put()
+    const [first, second, third] = driver.take() as [Sent, Sent, Sent]
+    driver.fails(first, 'OVERLOADED')
+    driver.fails(second, 'TOO_LARGE')
+    driver.fails(third, 'OUT_OF_ORDER')
+    driver.after(20)
+    sent(driver, 'n1 put 100/2', 'n1 put 100/4 after 2')
+  })
+
+  test('a write that has only waited for an earlier one ends as definite', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    const id = driver.put('k', 500)
+    driver.fails(driver.take()[1] as Sent, 'OUT_OF_ORDER')
+    driver.after(500)
+    expect(driver.ending(id)).toBe('TIMEOUT definite')
+    expect(driver.errors.get(id)?.message).toContain('an earlier write has not ended in 500 ms')
+  })
+
+  test('a new session numbers the writes in their order, whichever hears of the lapse first', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    driver.write({ type: 'delete', key: asKey('k'), condition: null })
+    const [first, second] = driver.take() as [Sent, Sent]
+    driver.fails(second, 'SESSION_LAPSED')
+    driver.fails(first, 'SESSION_LAPSED')
+    driver.written(200)
+    sent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
+  })
+
+  test('5,000 writes wait behind one, and leave in one step', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    driver.fails(driver.takeOne(), 'OVERLOADED')
+    for (let i = 1; i < 5_000; i++) driver.put()
+    driver.after(20)
+    expect(driver.take().length).toBe(5_000)
+  })
+})
+
+describe('WriteOrder: slots that move', () => {
+  /** The first write is in doubt at c0, and the second was refused there. Then their slot moves to c1. */
+  function settling(): { driver: Driver; settle: Sent } {
+    const driver = Driver.inSession(mapWith('c0', 1))
+    driver.put()
+    driver.write({ type: 'delete', key: asKey('k'), condition: null })
+    const [first, second] = driver.take() as [Sent, Sent]
+    driver.fails(second, 'WRONG_CHAIN', mapWith('c1', 2))
+    driver.fails(first, 'CONNECTION_LOST')
+    return { driver, settle: sent(driver, 'n1 settle 100/2')[0] }
+  }
+
+  test('nothing goes to the new chain while an earlier write is settled at the old one', () => {
+    const { driver, settle } = settling()
+    answer(driver, settle, NEVER)
+    driver.written(50)
+    sent(driver, 'n2 put 50/1', 'n2 delete 50/2 after 1')
+  })
+
+  test('a slot comes back: a later write in doubt is settled, too, and gets a number behind the earlier one', () => {
+    const driver = Driver.inSession(mapWith('c0', 1))
+    driver.put()
+    driver.write({ type: 'delete', key: asKey('k'), condition: null })
+    const [first, second] = driver.take() as [Sent, Sent]
+    driver.fails(first, 'WRONG_CHAIN', mapWith('c1', 2))
+    driver.written(50)
+    driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c0', 3))
+    sent(driver, 'n1 put 100/4')
+    driver.fails(second, 'CONNECTION_LOST')
+    answer(driver, sent(driver, 'n1 settle 100/3')[0], NEVER)
+    sent(driver, 'n1 delete 100/5 after 4')
+  })
+
+  test('writes that wait for room in the window go on when those that filled it have moved away', () => {
+    const driver = Driver.inSession(mapWith('c0', 1), 100, { limits: { sessionWindowMax: 1 } })
+    driver.put('a')
+    const id = driver.put('b')
+    driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c1', 2))
+    driver.written(50)
+    driver.written(51)
+    driver.written(52)
+    expect(driver.ending(id)).toBe('written')
+  })
+})

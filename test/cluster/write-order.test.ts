@@ -1,0 +1,111 @@
+/** Pipelined writes keep their order while an operator moves slots and heads, and restarts a server. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { Client } from '../../client/index.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
+import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
+import { Operator } from '../support/runbook.ts'
+
+const TAG = '{b}'
+const OPEN_MAX = 500
+
+/** Sets a key to a number. It resolves with the number before; null: the write may not have happened. */
+type Swap = (value: number) => Promise<number | null>
+
+/** Writes 1, 2, 3, ... to one key, and does not wait for the answers. */
+class Writer {
+  /** Writes that have replaced the value of a later call. */
+  overtaken = 0
+  answered = 0
+  #stopped = false
+  readonly #running: Promise<void>
+
+  constructor(swap: Swap) {
+    this.#running = this.#run(swap)
+  }
+
+  async #run(swap: Swap): Promise<void> {
+    const open = new Set<Promise<void>>()
+    for (let next = 1; !this.#stopped; await sleep(1)) {
+      for (let row = 0; row < 3 && open.size < OPEN_MAX; row++) {
+        const value = next++
+        const write = swap(value).then((before) => {
+          open.delete(write)
+          if (before !== null) this.answered++
+          if (before !== null && before > value) this.overtaken++
+        })
+        open.add(write)
+      }
+    }
+    await Promise.all(open)
+  }
+
+  async progress(): Promise<void> {
+    const wanted = this.answered + OPEN_MAX
+    await until('a writer goes on', () => this.answered > wanted)
+  }
+
+  stop(): Promise<void> {
+    this.#stopped = true
+    return this.#running
+  }
+}
+
+const nativeSwap =
+  (client: Client): Swap =>
+  async (value) =>
+    Number((await client.getAndSet(`${TAG}native`, String(value)))?.text() ?? 0)
+
+function redisSwap(wire: RedisWire, key: string): Swap {
+  let last: Promise<string> = Promise.resolve('')
+  return async (value) => {
+    wire.send(encodeRequest(['SET', key, String(value), 'GET']))
+    last = last.then(() => wire.reply())
+    const reply = await last
+    return reply.startsWith('$') ? Number(reply.split('\r\n')[1]) : null
+  }
+}
+
+test(
+  'WriteOrder: at a native client and at each proxy, through slot moves, move-head and a clean restart',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster({ servers: 3, chains: 2, coordinators: 1, redis: 'proxy' }, async ({ cluster, connect }) => {
+      const operator = new Operator(cluster)
+      const swaps = new Map([['native', nativeSwap(await connect())]])
+      const wires: RedisWire[] = []
+      for (const { name } of cluster.servers) {
+        const wire = await RedisWire.open(cluster.redisPort(name))
+        wires.push(wire)
+        swaps.set(name, redisSwap(wire, TAG + name))
+      }
+      const writers = new Map([...swaps].map(([name, swap]) => [name, new Writer(swap)]))
+      const overtaken: string[] = []
+      const during = async (what: string, act: () => Promise<void>) => {
+        await act()
+        for (const [name, writer] of writers) {
+          await writer.progress()
+          if (writer.overtaken > 0) overtaken.push(`${what}: ${writer.overtaken} at ${name}`)
+          writer.overtaken = 0
+        }
+      }
+      try {
+        await during('the start', async () => {})
+        for (const chain of ['c1', 'c0'])
+          await during(`a move to ${chain}`, () =>
+            operator.type(`npx catenary slots move ${slotOf(asKey(TAG))} --to ${chain}`),
+          )
+        const [, next = ''] = await membersOf(cluster)
+        await during('move-head', () => operator.type(`npx catenary chain move-head c0 --to ${next}`))
+        await writers.get(next)?.stop()
+        writers.delete(next)
+        await during('a restart', () => operator.type(`systemctl restart catenary-server@${next}`))
+      } finally {
+        await Promise.all([...writers.values()].map((writer) => writer.stop()))
+        for (const wire of wires) wire.close()
+      }
+      expect(overtaken).toEqual([])
+    }),
+)
