@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { Interpreter } from '../../runtime/doors/redis/lua/interpreter.ts'
 import { threadTimeMs } from '../../runtime/doors/redis/lua/thread-time.ts'
 import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
@@ -69,10 +68,8 @@ test('an intersection counts its lookups in all sets', async () => {
 test.each([
   ['ZCOUNT', '{k}zset', '-inf', '+inf'],
   ['BITCOUNT', '{k}value'],
-  ['EVAL', 'for i = 1, 250000 do end', '1', '{k}set'],
   ['HKEYS', '{k}hash'],
   ['SSCAN', '{k}name', '0', 'MATCH', 'x'.repeat(100)],
-  ['EVAL', "return #redis.call('SRANDMEMBER', KEYS[1], -100)", '1', '{k}name'],
 ])('a transaction cannot repeat %s without end', async (...request) => {
   expect(await askAll([['MULTI'], ...Array<string[]>(2000).fill(request), ['EXEC']])).toContain(TOO_MUCH)
 })
@@ -80,30 +77,8 @@ test.each([
 test('a script cannot go on after it has read too much, and leaves no trace', async () => {
   const source = `redis.call('SET', KEYS[1], 'trace')
     for i = 1, 1e6 do redis.pcall('ZCOUNT', KEYS[2], '-inf', '+inf') end`
-  expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toContain(TOO_MUCH)
+  expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
   expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
-})
-
-test.each([
-  [60, 5],
-  [10, 100],
-])('with %i ms for each look at the clock, a request cannot have %i scripts', (stepMs, count) => {
-  let nowMs = 0
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
-    nowMs += stepMs
-    return nowMs
-  })
-  const space = new Space({} as ProcedureState, 0, null, host)
-  const script = Args.of(['EVAL', 'return 1', '0'])
-  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
-  try {
-    for (let i = 0; i < 4; i++) run()
-    expect(() => {
-      for (let i = 4; i < count; i++) run()
-    }).toThrow(TOO_MUCH)
-  } finally {
-    clock.mockRestore()
-  }
 })
 
 test('a reply within a script has a bound', async () => {
@@ -148,31 +123,11 @@ test.each([
   expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
 })
 
-test('a script that could take long to compile is refused', async () => {
-  const withWords = (count: number) => `return 1 -- ${times(count, 'or').join(' ')}`
-  expect(await ask('EVAL', withWords(8000), '0')).toBe(':1\r\n')
-  expect(await ask('SCRIPT', 'LOAD', withWords(8001))).toContain('at most 8000 times')
-})
-
 test('short calls of a long script cannot fill the memory', async () => {
   const [, hash = ''] = (await ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split('\r\n')
   const calls = Array<string[]>(20).fill(['EVALSHA_RO', hash, '1', '{k}set'])
   expect(await askAll([['MULTI'], ...calls, ['EXEC']])).toContain('the scripts of a transaction have at most')
   expect(await askAll(calls)).toBe(':1\r\n')
-})
-
-test('a transaction cannot load scripts without end', async () => {
-  let nowMs = performance.now()
-  vi.spyOn(Interpreter.prototype, 'load').mockImplementation(() => {
-    nowMs += 600
-    vi.spyOn(performance, 'now').mockReturnValue(nowMs)
-  })
-  try {
-    const loads = Array<string[]>(4).fill(['SCRIPT', 'LOAD', 'return 2'])
-    expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('loads too many scripts')
-  } finally {
-    vi.restoreAllMocks()
-  }
 })
 
 test('slow pages end a walk, unless other replicas run the same program', () => {
@@ -200,15 +155,6 @@ test('the replies that the door itself makes for a transaction have a bound', as
   } finally {
     vi.restoreAllMocks()
   }
-})
-
-test('the time of a script counts while it gets its arguments', () => {
-  let nowMs = 0
-  fakeClocks({ wallMs: () => (nowMs += 100), threadMs: () => nowMs })
-  const script = Args.of(['EVAL', 'return 1', '0', ...Array.from({ length: 5000 }, (_, i) => `word ${i}`)])
-  const space = new Space({} as ProcedureState, 0, null, host)
-  const run = () => COMMANDS.get('eval')?.run?.(space, script, new ReplyWriter())
-  expect(run).toThrow('has been stopped')
 })
 
 test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {

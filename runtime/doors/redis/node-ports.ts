@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { nodeLoop } from '../../../client/node-timers.ts'
+import { nodeScriptTimer } from './lua/node-script-timer.ts'
 import { threadTimeMs } from './lua/thread-time.ts'
 import type { ProcessFacts, RedisPorts } from './ports.ts'
 
@@ -10,6 +11,7 @@ export const nodeRedisPorts: RedisPorts = {
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),
   cpuMs: () => threadTimeMs(),
+  scriptTimer: nodeScriptTimer,
   processFacts,
 }
 

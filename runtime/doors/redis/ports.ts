@@ -4,6 +4,7 @@
  */
 import type { Rng } from '../../../client/core/events.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
+import type { ScriptTimer } from './lua/script-timer.ts'
 
 export interface RedisPorts extends EventLoop {
   /** Calls `run` as soon as the present event has been handled, as `queueMicrotask` does. */
@@ -13,6 +14,7 @@ export interface RedisPorts extends EventLoop {
   randomBytes(count: number): Uint8Array
   /** CPU time that this thread has used. */
   cpuMs(): number
+  readonly scriptTimer: ScriptTimer
   processFacts(): ProcessFacts
 }
 

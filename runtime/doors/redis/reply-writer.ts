@@ -4,6 +4,8 @@ import { ReplyError, ReplyTooLong } from './reply-error.ts'
 
 const FIRST_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
+/** An error may quote what the client has sent, and is cut off here. */
+const ERROR_BYTES_MAX = 128 * 1024
 const SHORT_BYTES = 64
 const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS] = [13, 10, 36, 58, 42, 48, 45]
 
@@ -100,7 +102,7 @@ export class ReplyWriter {
 
   /** Writes an error. Its first word is the error code, as in `ERR syntax error`. */
   error(text: string): void {
-    this.#latin(`-${text.replace(/[\r\n]/g, ' ')}\r\n`)
+    this.#latin(`-${text.slice(0, ERROR_BYTES_MAX).replace(/[\r\n]/g, ' ')}\r\n`)
   }
 
   integer(number: number | bigint): void {

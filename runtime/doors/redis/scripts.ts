@@ -1,43 +1,82 @@
 import { Interpreter } from './lua/interpreter.ts'
+import { ReplyError } from './reply-error.ts'
 import { sha1 } from './sha1.ts'
 
-/** Memory for the texts of the scripts that a server knows by their hash. */
-const KNOWN_BYTES_MAX = 64 * 1024 * 1024
+const MIB = 1024 * 1024
 /** Memory for a known script besides its text; an estimate. */
 const SCRIPT_BYTES = 256
+const sizeOf = (source: string): number => source.length + SCRIPT_BYTES
+
+interface ScriptLimits {
+  /** Memory for scripts that came with EVAL. Beyond it the oldest are forgotten. */
+  readonly evaluatedBytesMax: number
+  /** Memory for scripts that came with SCRIPT LOAD. One user may take half of what the others leave free. */
+  readonly loadedBytesMax: number
+}
 
 /** The scripts that one server knows, and the interpreter that runs them for all its clients. */
 export class Scripts {
   readonly interpreter = new Interpreter()
-  /** The texts of scripts by the SHA-1 of each, the oldest first, and the other way round. */
-  readonly #sources = new Map<string, string>()
+  readonly #limits: ScriptLimits
+  /** The texts of scripts by the SHA-1 of each, the oldest first. No script is in both maps. */
+  readonly #evaluated = new Map<string, string>()
+  readonly #loaded = new Map<string, string>()
+  /** The hashes of all these scripts, by their texts. */
   readonly #hashes = new Map<string, string>()
-  #knownBytes = 0
+  #evaluatedBytes = 0
+  #loadedBytes = 0
+  readonly #loadedBytesOf = new Map<string, number>()
 
-  sourceOf(hash: string): string | undefined {
-    return this.#sources.get(hash)
+  constructor(limits: ScriptLimits = { evaluatedBytesMax: 32 * MIB, loadedBytesMax: 64 * MIB }) {
+    this.#limits = limits
   }
 
-  /** Keeps the text of a script, so that it can be called by its hash. */
-  remember(source: string): string {
-    const known = this.#hashes.get(source)
-    if (known !== undefined) return known
+  sourceOf(hash: string): string | undefined {
+    return this.#loaded.get(hash) ?? this.#evaluated.get(hash)
+  }
+
+  /** Keeps a script for a while, so that it can be called by its hash. */
+  remember(source: string): void {
+    if (this.#hashes.has(source)) return
     const hash = sha1(Buffer.from(source, 'latin1'))
-    this.#sources.set(hash, source)
+    this.#evaluated.set(hash, source)
     this.#hashes.set(source, hash)
-    this.#knownBytes += source.length + SCRIPT_BYTES
-    for (const [oldest, text] of this.#sources) {
-      if (this.#knownBytes <= KNOWN_BYTES_MAX) break
-      this.#sources.delete(oldest)
+    this.#evaluatedBytes += sizeOf(source)
+    for (const [oldest, text] of this.#evaluated) {
+      if (this.#evaluatedBytes <= this.#limits.evaluatedBytesMax) break
+      this.#evaluated.delete(oldest)
       this.#hashes.delete(text)
-      this.#knownBytes -= text.length + SCRIPT_BYTES
+      this.#evaluatedBytes -= sizeOf(text)
     }
+  }
+
+  /**
+   * Keeps a script until `forgetAll`.
+   *
+   * @returns its hash.
+   * @throws {ReplyError} this owner has loaded too much.
+   */
+  keep(source: string, owner: string): string {
+    const hash = this.#hashes.get(source) ?? sha1(Buffer.from(source, 'latin1'))
+    if (this.#loaded.has(hash)) return hash
+    const size = sizeOf(source)
+    const own = this.#loadedBytesOf.get(owner) ?? 0
+    const share = Math.floor((this.#limits.loadedBytesMax - (this.#loadedBytes - own)) / 2)
+    if (own + size > share)
+      throw new ReplyError(
+        `OOM the loaded scripts of this user may have ${share} bytes together; use EVAL, or SCRIPT FLUSH`,
+      )
+    if (this.#evaluated.delete(hash)) this.#evaluatedBytes -= size
+    this.#loaded.set(hash, source)
+    this.#hashes.set(source, hash)
+    this.#loadedBytes += size
+    this.#loadedBytesOf.set(owner, own + size)
     return hash
   }
 
   forgetAll(): void {
-    this.#sources.clear()
-    this.#hashes.clear()
-    this.#knownBytes = 0
+    for (const map of [this.#evaluated, this.#loaded, this.#hashes, this.#loadedBytesOf]) map.clear()
+    this.#evaluatedBytes = 0
+    this.#loadedBytes = 0
   }
 }

@@ -4,6 +4,7 @@ import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../
 import type { Expiry, Mutation, Versioned } from '../../../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
+import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
 import type { ProgramHost } from './program-host.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
@@ -32,6 +33,8 @@ const COST_OF_WALKED = 3
 const BYTES_PER_LOOKUP = 256
 /** A published message costs so many lookups, because all servers and subscribers get it. */
 const COST_OF_MESSAGE = 60
+/** A millisecond of a script costs so many lookups. */
+const COST_OF_SCRIPT_MS = 1000
 /** A walk looks at all changed items. This number of them costs one lookup. */
 const CHANGED_PER_LOOKUP = 32
 /**
@@ -59,6 +62,7 @@ export class Space {
   readonly #changed = new Map<Key, Versioned | null>()
   /** The earlier entry of `#changed` for each change by the present command; undefined: none. */
   #before: { readonly key: Key; readonly item: Versioned | null | undefined }[] = []
+  #scriptTime: TimeBudget | null = null
   #draws = 0
   #cost = 0
   #firstPageAtMs: number | null = null
@@ -81,6 +85,14 @@ export class Space {
   get host(): ProgramHost {
     if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
     return this.#host
+  }
+
+  /** The time that the program's scripts have left. What they use is part of its cost, too. */
+  get scriptTime(): TimeBudget {
+    this.#scriptTime ??= new TimeBudget(this.host.ports.scriptTimer, (ms) =>
+      this.spend(ms * COST_OF_SCRIPT_MS),
+    )
+    return this.#scriptTime
   }
 
   /** The version of everything that the program writes. */

@@ -1,9 +1,10 @@
 /** No script takes much time or memory, and none leaves anything behind for the next. */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
-import { ScriptStopped } from '../../../runtime/doors/redis/lua/machine.ts'
+import { ScriptStopped } from '../../../runtime/doors/redis/lua/time-budget.ts'
 import { ReplyError } from '../../../runtime/doors/redis/reply-error.ts'
 import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
+import { countedTime } from './counted-time.ts'
 import { SmallStore } from './small-store.ts'
 
 const interpreter = new Interpreter()
@@ -11,7 +12,12 @@ const store = new SmallStore()
 
 function run(source: string): string {
   const reply = new ReplyWriter()
-  interpreter.run({ source, keys: [], args: [] }, (args, protocol) => store.call(args, protocol), reply)
+  interpreter.run(
+    { source, keys: [], args: [] },
+    (args, protocol) => store.call(args, protocol),
+    reply,
+    countedTime(),
+  )
   return reply.written.toString('latin1')
 }
 
@@ -26,10 +32,10 @@ const ENDLESS = [
   'while true do redis.call("echo", "a") end',
   'while true do redis.pcall("nothing") end',
   'local s = ("x"):rep(1000000) while true do s = s .. "x" end',
-  'return ("x"):rep(2000000000)',
-  'return (("a"):rep(40)):match(("a*"):rep(20) .. "b")',
-  'local t = {} for i = 1, 30 do t = {t, t} end return t',
-  'local t = {} for i = 1, 30 do t = {t, t} end return cjson.encode(t)',
+  'return ("x"):rep(20000000)',
+  'while true do (("a"):rep(1000)):gsub("%w", "b") end',
+  'local t = {} for i = 1, 18 do t = {t, t} end return t',
+  'local t = {} for i = 1, 18 do t = {t, t} end return cjson.encode(t)',
   'local t = {} for i = 1, 7000 do t[i] = i end while true do unpack(t) end',
   'local function f(...) return select("#", ...) end local function g(...) while true do f(...) end end local t = {} for i = 1, 7000 do t[i] = i end g(unpack(t))',
   'load(function() return " " end)',
@@ -37,19 +43,21 @@ const ENDLESS = [
   'for _ in function() return 1 end do end',
 ]
 
-test.each(ENDLESS)('a script without an end is stopped: %s', (source) => {
+test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
   expect(() => run(source)).toThrow(ScriptStopped)
   expect(run('return 7')).toBe(':7\r\n')
 })
 
 test('memory has a bound, which a script can notice', () => {
-  const small = new Interpreter({ memoryBytesMax: 20 * 1024 * 1024, stepsMax: 10_000_000 })
+  const small = new Interpreter({ memoryBytesMax: 20 * 1024 * 1024 })
   const eat = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
   const none = () => Buffer.from('')
-  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply)).toThrow('not enough memory')
+  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply, countedTime())).toThrow(
+    'not enough memory',
+  )
   const source = `return {pcall(function() ${eat} end)}`
-  small.run({ source, keys: [], args: [] }, none, reply)
+  small.run({ source, keys: [], args: [] }, none, reply, countedTime())
   expect(reply.written.toString()).toBe('*2\r\n$-1\r\n$17\r\nnot enough memory\r\n')
 })
 
@@ -59,7 +67,9 @@ test('what a command throws reaches the caller, and the next script runs', () =>
     throw new Error('from the command')
   }
   const source = 'return pcall(redis.call, "get", "a")'
-  expect(() => interpreter.run({ source, keys: [], args: [] }, fail, reply)).toThrow('from the command')
+  expect(() => interpreter.run({ source, keys: [], args: [] }, fail, reply, countedTime())).toThrow(
+    'from the command',
+  )
   expect(reply.length).toBe(0)
   expect(run('return 7')).toBe(':7\r\n')
 })
@@ -118,13 +128,13 @@ test.each(TRACES)('a script leaves nothing behind: %s', (source) => {
   const fresh = new Interpreter()
   const look = () => {
     const reply = new ReplyWriter()
-    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply)
+    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, countedTime())
     return reply.written.toString('latin1')
   }
   const before = look()
   expect(before).toContain('string.upper function')
   try {
-    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter())
+    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), countedTime())
   } catch (error) {
     expect(error).toBeInstanceOf(ReplyError)
   }

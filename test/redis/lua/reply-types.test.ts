@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
 import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
+import { countedTime } from './counted-time.ts'
 
 const interpreter = new Interpreter()
 
@@ -9,7 +10,7 @@ const interpreter = new Interpreter()
 function run(source: string, answer: string, protocol: 2 | 3): string {
   const reply = new ReplyWriter()
   reply.protocol = protocol
-  interpreter.run({ source, keys: [], args: [] }, () => Buffer.from(answer, 'latin1'), reply)
+  interpreter.run({ source, keys: [], args: [] }, () => Buffer.from(answer, 'latin1'), reply, countedTime())
   return reply.written.toString('latin1')
 }
 

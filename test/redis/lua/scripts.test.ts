@@ -5,6 +5,7 @@ import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
 import { ReplyError } from '../../../runtime/doors/redis/reply-error.ts'
 import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
 import { type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
+import { countedTime } from './counted-time.ts'
 import { type RecordedScript, readScripts, shown, writeReplies } from './recorded-scripts.ts'
 import { SmallStore } from './small-store.ts'
 
@@ -20,7 +21,7 @@ function ours(script: RecordedScript, protocol: 2 | 3): string {
   reply.protocol = protocol
   const store = new SmallStore()
   try {
-    interpreter.run(script, (args, version) => store.call(args, version), reply)
+    interpreter.run(script, (args, version) => store.call(args, version), reply, countedTime())
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error
     reply.error(error.message)

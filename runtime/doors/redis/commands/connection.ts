@@ -246,12 +246,15 @@ const wait: Now = (session, args, reply) => {
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
-const ping: Now = (session, args, reply) => {
+function pong(_: unknown, args: Args, reply: ReplyWriter): void {
   if (args.count > 2) throw new ReplyError(wrongArity('ping'))
-  if (session.protocol === 2 && session.isSubscribed)
-    return reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
   if (args.count === 2) reply.bulk(args.bytes(1))
   else reply.simple('PONG')
+}
+
+const ping: Now = (session, args, reply) => {
+  if (args.count > 2 || session.protocol === 3 || !session.isSubscribed) pong(session, args, reply)
+  else reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
 }
 
 const quit: Now = (session, _, reply) => {
@@ -277,13 +280,15 @@ const BEFORE_LOGIN = { ...BASE, flags: [...BASE.flags, 'no_auth', 'allow_busy'] 
 const ROUTING = { flags: ['loading', 'stale', 'fast'], group: 'cluster', arity: 1 } as const
 
 export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
-  { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', now: ping },
+  { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', now: ping, run: pong },
   {
     ...BASE,
+    flags: ['loading', 'stale', 'fast'],
     name: 'echo',
     arity: 2,
     summary: 'Answers with its argument.',
     now: (_, args, reply) => reply.bulk(args.bytes(1)),
+    run: (_, args, reply) => reply.bulk(args.bytes(1)),
   },
   { ...BEFORE_LOGIN, name: 'hello', arity: -1, summary: 'Chooses the protocol.', task: hello },
   { ...BEFORE_LOGIN, name: 'auth', arity: -2, summary: 'Logs in.', task: auth },

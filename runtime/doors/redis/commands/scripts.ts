@@ -1,10 +1,11 @@
 /** Scripts in Lua. The head runs them in one piece, and the chain keeps what they have changed. */
 
-import type { Principal } from '../../../../protocol/access.ts'
+import { ownerOf, type Principal } from '../../../../protocol/access.ts'
 import type { Key } from '../../../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { type Command, isWrite, keysFrom, keysOf, takes } from '../command.ts'
 import { scriptFlags } from '../lua/shebang.ts'
+import { TimeBudget } from '../lua/time-budget.ts'
 import { integer } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
 import { ProgramStopped, ReplyError } from '../reply-error.ts'
@@ -18,16 +19,6 @@ import { container, refusing, type Subcommands } from './container.ts'
 
 /** Finds the command that a request names; null if there is none. */
 type Find = (args: Args) => Command | null
-
-/** Steps of a script that take as long as it takes to find an item. */
-const STEPS_PER_LOOKUP = 400
-/**
- * A few steps can take long, such as comparisons of long strings. So a script that took more than so many
- * milliseconds costs this number of lookups at least, and a program can have four of them.
- */
-const [LONG_MS, COST_OF_LONG] = [100, 150_000]
-/** A shorter script costs at least this number of lookups for each millisecond. */
-const COST_OF_MS = 600
 
 /** The replies to the commands of the script that runs. */
 const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
@@ -49,8 +40,7 @@ function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Ar
 }
 
 function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
-  const { ports, scripts } = space.host
-  const startedAtMs = ports.timers.nowMs()
+  const { scripts } = space.host
   const source = args.text(1)
   scripts.remember(source)
   const given = keysGiven(args)
@@ -73,17 +63,9 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
     request.area = area
     return mayRun(space.user, find(request), request)
   }
-  const lua = scripts.interpreter
   const words = args.texts(3)
-  const { cost } = space
-  try {
-    const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
-    lua.run(script, call, reply)
-  } finally {
-    space.spend(lua.stepsUsed / STEPS_PER_LOOKUP)
-    const tookMs = ports.timers.nowMs() - startedAtMs
-    space.spend(Math.max(0, cost + (tookMs > LONG_MS ? COST_OF_LONG : tookMs * COST_OF_MS) - space.cost))
-  }
+  const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
+  scripts.interpreter.run(script, call, reply, space.scriptTime)
 }
 
 /**
@@ -142,10 +124,11 @@ function evaluation(name: string, find: Find): Command {
 const SCRIPT: Subcommands = {
   load: {
     arity: 3,
-    now: ({ door }, args, reply) => {
+    now: ({ door, principal }, args, reply) => {
+      const { scripts, ports } = door.host
       const source = args.text(2)
-      door.host.scripts.interpreter.load(source)
-      reply.text(door.host.scripts.remember(source))
+      scripts.interpreter.load(source, new TimeBudget(ports.scriptTimer))
+      reply.text(scripts.keep(source, principal === null ? '' : ownerOf(principal)))
     },
   },
   exists: {

@@ -1,5 +1,6 @@
 import { KEYS_PER_COMMAND_MAX } from '../../../../protocol/limits.ts'
 import { ALL_KEYS, fullName, keysFrom, type Request } from '../command.ts'
+import { TimeBudget } from '../lua/time-budget.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -10,8 +11,6 @@ import { isTracked } from '../tracking.ts'
 
 /** EXEC has to compare all watched keys in one command. */
 const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
-/** Everybody else waits while the scripts of one transaction are compiled. */
-const LOADING_MS_MAX = 1000
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 async function watch(session: RedisSession, args: Args): Promise<Answer> {
@@ -56,15 +55,14 @@ function showAll(
   done: Done,
   reply: ReplyWriter,
 ): void {
-  const { timers } = session.door.ports
   reply.array(calls.length)
-  const [startedAtMs, begun] = [timers.nowMs(), reply.length]
+  const begun = reply.length
+  const loading = new TimeBudget(session.door.ports.scriptTimer)
   let shown = 0
   for (const { command, args } of calls)
     session.door.answer(reply, () => {
+      if (command.name === 'script') loading.check()
       if (command.now === undefined) done.show(shown++, reply)
-      else if (command.name === 'script' && timers.nowMs() - startedAtMs > LOADING_MS_MAX)
-        throw new ReplyError('ERR this transaction loads too many scripts at once')
       else if (reply.length - begun > LIMITS.outputBytesMax)
         throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
       else command.now(session, args, reply)

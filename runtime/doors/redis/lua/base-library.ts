@@ -1,4 +1,5 @@
 /** Lua's own functions, as far as scripts get others than those of Lua: they change nothing that remains. */
+import { toNumber, withInts } from './integers.ts'
 import { type Library, original } from './library.ts'
 import { ALL_RESULTS, GLOBALS, type Machine, REGISTRY, TYPE } from './machine.ts'
 import type { SealedTables } from './sealed-tables.ts'
@@ -6,9 +7,6 @@ import type { LuaFunction } from './web-assembly.ts'
 
 const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpause', 'setstepmul']
 const COUNT = 3
-const [TABLE_STEPS_PER_ELEMENT, SORT_FREELY_MAX, COMPARISON_STEPS] = [4, 64, 16]
-/** What an error costs that is caught, and a piece of text for `load`. */
-const [ERROR_STEPS, PIECE_STEPS] = [1000, 100]
 
 /** Functions that Redis does not offer. */
 const REMOVED = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
@@ -25,21 +23,10 @@ export function openBase(lua: Machine): void {
 }
 
 export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Record<string, Library>> {
-  const { api } = lua
   const own = (name: string) => original(lua, '_G', name)
   const table = (name: string) => original(lua, 'table', name)
-  const coroutine = (name: string) => {
-    const start = original(lua, 'coroutine', name)
-    return (thread: number) => {
-      lua.chargeCoroutine()
-      return start(thread)
-    }
-  }
-  const perElement = (func: LuaFunction) => (thread: number) => {
-    if (api.lua_type(thread, 1) === TYPE.table)
-      lua.charge(TABLE_STEPS_PER_ELEMENT * api.lua_objlen(thread, 1))
-    return func(thread)
-  }
+  const insert = table('insert')
+  const insertAt = withInts(lua, insert, 2)
   return {
     _G: {
       rawset: sealed.writer(own('rawset')),
@@ -52,16 +39,17 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
-      unpack: perElement(own('unpack')),
-      // It stays as it is, but is called through a function that counts steps.
-      tostring: own('tostring'),
+      unpack: withInts(lua, own('unpack'), 2, 3),
+      select: withInts(lua, own('select'), 1),
+      error: withInts(lua, own('error'), 2),
+      tonumber: toNumber(lua, own('tonumber')),
     },
     table: {
-      insert: sealed.writer(table('insert')),
-      sort: sort(lua, table('sort')),
-      concat: perElement(table('concat')),
+      insert: sealed.writer((thread) => (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread)),
+      remove: withInts(lua, table('remove'), 2),
+      concat: withInts(lua, table('concat'), 3, 4),
     },
-    coroutine: { create: coroutine('create'), wrap: coroutine('wrap') },
+    math: { ldexp: withInts(lua, original(lua, 'math', 'ldexp'), 2) },
   }
 }
 
@@ -107,7 +95,6 @@ function protectedCall(lua: Machine, thread: number): number {
   api.lua_pushboolean(thread, 1)
   api.lua_insert(thread, 1)
   if (api.lua_pcall(thread, count - 1, ALL_RESULTS, 0) !== 0) {
-    lua.charge(ERROR_STEPS)
     api.lua_remove(thread, 1)
     if (api.lua_type(thread, -1) === TYPE.table) {
       lua.pushText(thread, 'err')
@@ -148,8 +135,8 @@ function load(lua: Machine, thread: number): number {
       return lua.fail(thread, 'reader function must return a string')
     const piece = lua.text(thread, -1)
     if (piece === '') break
+    lua.checkSize(source.length + piece.length)
     source += piece
-    lua.charge(PIECE_STEPS + piece.length)
     api.lua_settop(thread, 1)
   }
   return compile(lua, thread, source, name)
@@ -163,28 +150,4 @@ function collectGarbage(lua: Machine, thread: number): number {
   const kibibytes = chosen === 'count' ? api.lua_gc(thread, COUNT, 0) : 0
   api.lua_pushnumber(thread, kibibytes)
   return 1
-}
-
-/**
- * Sorting can take a time that is quadratic in the length. So long tables without a function that compares
- * are sorted with one that counts.
- */
-function sort(lua: Machine, ofLua: LuaFunction): LuaFunction {
-  const { api } = lua
-  const compare = lua.addFunctions([
-    (thread) => {
-      lua.charge(COMPARISON_STEPS)
-      api.lua_pushboolean(thread, api.lua_lessthan(thread, 1, 2))
-      return 1
-    },
-  ])
-  return (thread) => {
-    const length = api.lua_type(thread, 1) === TYPE.table ? api.lua_objlen(thread, 1) : 0
-    lua.charge(length * COMPARISON_STEPS)
-    if (length > SORT_FREELY_MAX && api.lua_type(thread, 2) <= TYPE.nil) {
-      api.lua_settop(thread, 1)
-      api.lua_pushcclosure(thread, compare, 0)
-    }
-    return ofLua(thread)
-  }
 }

@@ -1,13 +1,13 @@
 /** The library `cjson`: values of Lua as JSON, and back. */
 
 import { printNumber } from '../numbers.ts'
+import { castToInt, intArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const INT_MAX = 2 ** 31 - 1
-const [STEPS_PER_VALUE, BYTES_PER_STEP] = [30, 16]
 const SWITCH = ['off', 'on']
 
 /** What scripts can choose. It holds for one script; Redis would keep it for all others, too. */
@@ -112,7 +112,7 @@ function setInteger(
   { name, least, greatest }: IntegerSetting,
 ): number {
   if (lua.api.lua_type(thread, argument) > TYPE.nil) {
-    const value = lua.api.luaL_checkinteger(thread, argument)
+    const value = intArgument(lua, thread, argument)
     if (value < least || value > greatest)
       return lua.refuse(thread, 1, `expected integer between ${least} and ${greatest}`)
     settings[name] = value
@@ -146,6 +146,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
   ...{ '\b': '\\b', '\t': '\\t', '\n': '\\n', '\f': '\\f', '\r': '\\r' },
 }
 const ESCAPED = /["\\/\0-\x1f\x7f]/g
+/** Nothing interrupts the search for all matches in a text. */
+const ESCAPED_AT_ONCE = 16 * 1024
 const escaped = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 class JsonWriter {
@@ -162,7 +164,6 @@ class JsonWriter {
   /** Writes the value on top of the stack. */
   value(depth: number): string {
     const { api } = this.#lua
-    this.#lua.charge(STEPS_PER_VALUE)
     const type = api.lua_type(this.#thread, -1)
     if (type === TYPE.string) return this.#string(-1)
     if (type === TYPE.number) return this.#number(-1)
@@ -179,8 +180,10 @@ class JsonWriter {
 
   #string(index: number): string {
     const text = this.#lua.text(this.#thread, index)
-    this.#lua.charge(text.length / BYTES_PER_STEP)
-    return `"${text.replace(ESCAPED, escaped)}"`
+    let result = '"'
+    for (let at = 0; at < text.length; at += ESCAPED_AT_ONCE)
+      result += text.slice(at, at + ESCAPED_AT_ONCE).replace(ESCAPED, escaped)
+    return `${result}"`
   }
 
   #number(index: number): string {
@@ -198,13 +201,18 @@ class JsonWriter {
       this.#lua.fail(this.#thread, `Cannot serialise, excessive nesting (${depth})`)
     const length = this.#arrayLength()
     if (length <= 0) return this.#object(depth)
-    const items: string[] = []
+    let items = ''
     for (let i = 1; i <= length; i++) {
       api.lua_rawgeti(this.#thread, -1, i)
-      items.push(this.value(depth))
+      items = this.#joined(items, this.value(depth))
       api.lua_settop(this.#thread, -2)
     }
-    return `[${items.join(',')}]`
+    return `[${items}]`
+  }
+
+  #joined(items: string, item: string): string {
+    this.#lua.checkSize(items.length + item.length)
+    return items === '' ? item : `${items},${item}`
   }
 
   /** Finds the largest index of the table on top of the stack. @returns -1: it has other keys, too. */
@@ -221,27 +229,27 @@ class JsonWriter {
         api.lua_settop(thread, -2)
         return -1
       }
-      greatest = Math.max(greatest, key)
+      if (key > greatest) greatest = castToInt(key)
       count++
     }
-    this.#lua.charge(count)
-    if (sparseRatio === 0 || greatest <= count * sparseRatio || greatest <= sparseSafe) return greatest
+    if (sparseRatio === 0 || greatest <= Math.imul(count, sparseRatio) || greatest <= sparseSafe)
+      return greatest
     return sparseAsObject === 1 ? -1 : this.#refuse(-1, 'excessively sparse array')
   }
 
   #object(depth: number): string {
     const { api } = this.#lua
     const thread = this.#thread
-    const fields: string[] = []
+    let fields = ''
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       const type = api.lua_type(thread, -2)
       if (type !== TYPE.string && type !== TYPE.number)
         this.#refuse(-2, 'table key must be a number or string')
       const key = type === TYPE.string ? this.#string(-2) : `"${this.#number(-2)}"`
-      fields.push(`${key}:${this.value(depth)}`)
+      fields = this.#joined(fields, `${key}:${this.value(depth)}`)
       api.lua_settop(thread, -2)
     }
-    return `{${fields.join(',')}}`
+    return `{${fields}}`
   }
 }

@@ -1,8 +1,8 @@
 /** The library `cmsgpack`: values of Lua as MessagePack, and back. */
+import { intArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 
-const [STEPS_PER_VALUE, BYTES_PER_STEP] = [10, 16]
 /** Tables that are nested more deeply become nil, so that a table which contains itself has an end. */
 const NESTING_MAX = 16
 
@@ -11,10 +11,10 @@ export const messagePackLibrary = (lua: Machine): Library => ({
   _VERSION: 'lua-cmsgpack 0.4.0',
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread, 0, 0),
-  unpack_one: (thread) => unpack(lua, thread, 1, lua.api.luaL_optinteger(thread, 2, 0)),
+  unpack_one: (thread) => unpack(lua, thread, 1, intArgument(lua, thread, 2, 0)),
   unpack_limit: (thread) => {
-    const limit = lua.api.luaL_checkinteger(thread, 2)
-    return unpack(lua, thread, limit, lua.api.luaL_optinteger(thread, 3, 0))
+    const limit = intArgument(lua, thread, 2)
+    return unpack(lua, thread, limit, intArgument(lua, thread, 3, 0))
   },
 })
 
@@ -49,9 +49,9 @@ class Packer {
   /** Writes the value on top of the stack and removes it. */
   value(depth: number): string {
     const { api } = this.#lua
-    this.#lua.charge(STEPS_PER_VALUE)
     const text = this.#written(api.lua_type(this.#thread, -1), depth)
     api.lua_settop(this.#thread, -2)
+    this.#lua.checkSize(text.length)
     return text
   }
 
@@ -66,7 +66,6 @@ class Packer {
   #string(): string {
     const text = this.#lua.text(this.#thread, -1)
     const { length } = text
-    this.#lua.charge(length / BYTES_PER_STEP)
     if (length < 32) return String.fromCharCode(0xa0 | length) + text
     if (length < 2 ** 8) return integer(0xd9, 1, length) + text
     return (length < 2 ** 16 ? integer(0xda, 2, length) : integer(0xdb, 4, length)) + text
@@ -107,7 +106,6 @@ class Packer {
       greatest = Number.isInteger(key) && key > 0 ? Math.max(greatest, key) : Number.POSITIVE_INFINITY
       count++
     }
-    this.#lua.charge(count)
     return { count, isArray: greatest === count }
   }
 }
@@ -195,7 +193,6 @@ class Unpacker {
   value(): void {
     const { api } = this.#lua
     const thread = this.#thread
-    this.#lua.charge(STEPS_PER_VALUE)
     const advice = 'too many return values at once; use unpack_one or unpack_limit instead.'
     api.luaL_checkstack(thread, 3, this.#lua.name(advice))
     const type = this.#unsigned(1)

@@ -6,15 +6,16 @@ import { baseLibraries, openBase } from './base-library.ts'
 import { bitLibrary } from './bit.ts'
 import { jsonLibrary } from './cjson.ts'
 import { messagePackLibrary } from './cmsgpack.ts'
-import { addLibraries, type Library } from './library.ts'
+import { addLibraries, allInterruptible, type Library } from './library.ts'
 import { LuaToReply } from './lua-to-reply.ts'
-import { type Bounds, GLOBALS, Machine, REGISTRY, ScriptStopped, TYPE } from './machine.ts'
-import { type CallRedis, RedisLibrary, type ScriptCall, type ScriptLogger } from './redis-library.ts'
+import { GLOBALS, Machine, REGISTRY, TYPE } from './machine.ts'
+import { type CallRedis, RedisLibrary, type ScriptCall } from './redis-library.ts'
 import { pushField } from './reply-to-lua.ts'
 import { SealedTables } from './sealed-tables.ts'
 import { withoutShebang } from './shebang.ts'
-import { stringLibrary } from './string-library.ts'
+import { positionFunctions, stringLibrary } from './string-library.ts'
 import { structLibrary } from './struct.ts'
+import { ScriptStopped } from './time-budget.ts'
 
 /** What stays on the stack of the main thread between scripts. */
 const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
@@ -24,6 +25,13 @@ const KEPT = SEALED_GLOBALS
 const [DEBUG_BYTES, WHAT, SOURCE, LINE] = [100, 12, 16, 20]
 const NOT_ENOUGH_MEMORY = 4
 
+export interface EnvironmentOptions {
+  readonly memoryBytesMax: number
+  /** Makes further libraries, for tests. */
+  readonly moreLibraries?: (lua: Machine) => Readonly<Record<string, Library>>
+}
+
+/** The libraries that compute in JavaScript. */
 const ownLibraries = (lua: Machine): Readonly<Record<string, Library>> => ({
   string: stringLibrary(lua),
   bit: bitLibrary(lua),
@@ -40,17 +48,23 @@ export class Environment {
   /** Where the error happened that has ended the script, as Redis writes it. */
   #place = ''
 
-  constructor(bounds: Bounds, logger: ScriptLogger) {
-    this.lua = new Machine(bounds)
+  constructor({ memoryBytesMax, moreLibraries }: EnvironmentOptions) {
+    this.lua = new Machine(memoryBytesMax)
     const { lua } = this
     const { api, main } = lua
-    this.#redis = new RedisLibrary(lua, logger)
+    this.#redis = new RedisLibrary(lua)
     this.#replies = new LuaToReply(lua)
     this.#debugAt = api.malloc(DEBUG_BYTES)
     openBase(lua)
     const sealed = new SealedTables(lua)
     addLibraries(lua, this.#redis.libraries())
-    addLibraries(lua, { ...baseLibraries(lua, sealed), ...ownLibraries(lua) })
+    addLibraries(lua, baseLibraries(lua, sealed))
+    const own = Object.entries({ ...ownLibraries(lua), ...moreLibraries?.(lua) })
+    addLibraries(
+      lua,
+      Object.fromEntries(own.map(([name, library]) => [name, allInterruptible(lua, library)])),
+    )
+    addLibraries(lua, { string: positionFunctions(lua) })
     api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
     sealed.sealGlobals()
     lua.pushText(main, 'KEYS')
@@ -63,7 +77,7 @@ export class Environment {
     const { api, main } = this.lua
     if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
       return api.luaL_ref(main, REGISTRY)
-    const error = this.lua.text(main, -1)
+    const error = this.lua.line(main, -1)
     api.lua_settop(main, KEPT)
     return error
   }
@@ -123,7 +137,7 @@ export class Environment {
     const { api } = this.lua
     const type = api.lua_type(thread, 1)
     if (type === TYPE.boolean) return api.lua_toboolean(thread, 1) === 1 ? 'true' : 'false'
-    if (type === TYPE.string || type === TYPE.number) return this.lua.text(thread, 1)
+    if (type === TYPE.string || type === TYPE.number) return this.lua.line(thread, 1)
     return this.lua.typeName(thread, 1)
   }
 
@@ -143,11 +157,11 @@ export class Environment {
     const { lua } = this
     const { api, main } = lua
     const type = api.lua_type(main, -1)
-    let text = `ERR ${type === TYPE.string ? lua.text(main, -1) : 'the script has failed without a text'}`
+    let text = `ERR ${type === TYPE.string ? lua.line(main, -1) : 'the script has failed without a text'}`
     if (type === TYPE.table) {
       lua.pushText(main, 'err')
       api.lua_rawget(main, -2)
-      if (api.lua_isstring(main, -1) === 1) text = lua.text(main, -1)
+      if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
     }
     if (this.#place === '') return text
     const name = sha1(Buffer.from(source, 'latin1'))

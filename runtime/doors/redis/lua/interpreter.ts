@@ -1,16 +1,15 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import { Environment } from './environment.ts'
-import { type Bounds, ScriptStopped } from './machine.ts'
-import type { CallRedis, ScriptCall, ScriptLogger } from './redis-library.ts'
+import { Environment, type EnvironmentOptions } from './environment.ts'
+import type { CallRedis, ScriptCall } from './redis-library.ts'
 import { ScriptRefused, scriptFlags } from './shebang.ts'
+import { ScriptStopped, type TimeBudget } from './time-budget.ts'
 import { LuaPanic } from './web-assembly.ts'
 
 const MIB = 1024 * 1024
 
-/** These steps take about 5 ms, and everybody else waits for so long. */
-const BOUNDS: Bounds = { stepsMax: 2_000_000, memoryBytesMax: 64 * MIB }
+const MEMORY_BYTES_MAX = 64 * MIB
 /** Memory of Lua never shrinks. After a script that needed more than this, a new Lua takes its place. */
 const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 
@@ -19,27 +18,20 @@ const SOURCE_BYTES_MAX = 2 * MIB
 /** Even a short script needs some memory. */
 const BYTES_PER_SCRIPT = 1024
 
-interface InterpreterOptions extends Partial<Bounds> {
-  /** Receives what scripts write with `redis.log`. Default: nobody does. */
-  readonly logger?: ScriptLogger
-}
-
 /**
  * One interpreter serves all clients. The first script of a process takes about 30 ms longer, because Lua
  * itself is compiled then. Whoever cannot wait calls `load` with any script before.
  */
 export class Interpreter {
-  readonly #bounds: Bounds
-  readonly #logger: ScriptLogger
+  readonly #options: EnvironmentOptions
   #environment: Environment | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
   #latest = ''
 
-  constructor({ logger = () => {}, ...bounds }: InterpreterOptions = {}) {
-    this.#logger = logger
-    this.#bounds = { ...BOUNDS, ...bounds }
+  constructor(options: Partial<EnvironmentOptions> = {}) {
+    this.#options = { memoryBytesMax: MEMORY_BYTES_MAX, ...options }
   }
 
   /**
@@ -47,20 +39,20 @@ export class Interpreter {
    *
    * @throws {ReplyError} it does not compile; the text is that of Redis.
    */
-  load(source: string): void {
-    this.#guarded((environment) => this.#compiled(environment, source))
+  load(source: string, budget: TimeBudget): void {
+    this.#guarded(budget, (environment) => this.#compiled(environment, source))
   }
 
   /**
    * Runs a script and writes its reply.
    *
-   * @throws {ScriptStopped} the script has used up its steps or its memory.
+   * @throws {ScriptStopped} the script has used up its time or its memory.
    * @throws {ReplyError} the script has failed; the text is that of Redis. What `call` throws reaches the
    * caller.
    */
-  run(script: ScriptCall, call: CallRedis, reply: ReplyWriter): void {
+  run(script: ScriptCall, call: CallRedis, reply: ReplyWriter, budget: TimeBudget): void {
     const start = reply.length
-    const error = this.#guarded((environment) => {
+    const error = this.#guarded(budget, (environment) => {
       const compiled = this.#compiled(environment, script.source)
       try {
         return environment.run(compiled, script, call, reply)
@@ -72,18 +64,14 @@ export class Interpreter {
     if (error !== null) throw new ReplyError(error)
   }
 
-  /** Steps of the latest script; none if it was stopped. */
-  get stepsUsed(): number {
-    return this.#environment?.lua.stepsUsed ?? 0
-  }
-
   /** An exception that passes through Lua leaves it unusable, so the next script gets a new one. */
-  #guarded<T>(action: (environment: Environment) => T): T {
-    this.#environment ??= new Environment(this.#bounds, this.#logger)
+  #guarded<T>(budget: TimeBudget, action: (environment: Environment) => T): T {
+    this.#environment ??= new Environment(this.#options)
     const environment = this.#environment
-    environment.lua.restart()
+    environment.lua.begin(budget)
     try {
       const result = action(environment)
+      environment.lua.budget = null
       if (environment.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
       return result
     } catch (thrown) {
@@ -107,7 +95,6 @@ export class Interpreter {
       return known
     }
     scriptFlags(source)
-    refuseManyJumps(source)
     const compiled = environment.compile(source)
     if (typeof compiled === 'string')
       throw new ScriptRefused(`ERR Error compiling script (new function): ${compiled}`)
@@ -131,19 +118,6 @@ export class Interpreter {
       this.#sourceBytes -= source.length + BYTES_PER_SCRIPT
     }
   }
-}
-
-/** Nothing can interrupt the compiler, so the size of what it gets has a bound. */
-const JUMPS_MAX = 8000
-
-/** @throws {ScriptRefused} the script could take too long to compile. */
-function refuseManyJumps(source: string): void {
-  let count = 0
-  for (const _ of source.matchAll(/\b(?:and|or|elseif|break)\b/g))
-    if (++count > JUMPS_MAX)
-      throw new ScriptRefused(
-        `ERR a script has the words and, or, elseif and break at most ${JUMPS_MAX} times`,
-      )
 }
 
 /** Lua gives up without memory, and V8 throws the others when functions are nested too deeply. */

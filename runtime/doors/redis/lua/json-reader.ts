@@ -1,8 +1,6 @@
 /** Reads JSON and pushes it as a value of Lua. The errors are those of Redis. */
 import type { Machine } from './machine.ts'
 
-const [STEPS_PER_VALUE, BYTES_PER_STEP] = [30, 16]
-
 /** Tokens, and the names that errors give them. */
 const SINGLE: Readonly<Record<string, string>> = {
   ...{ '{': 'T_OBJ_BEGIN', '}': 'T_OBJ_END', '[': 'T_ARR_BEGIN', ']': 'T_ARR_END' },
@@ -49,7 +47,6 @@ export class JsonReader {
   read(): void {
     const isWide = this.#text.length >= 2 && this.#text.slice(0, 2).includes('\0')
     if (isWide) this.#lua.fail(this.#thread, 'JSON parser does not support UTF-16 or UTF-32')
-    this.#lua.charge(this.#text.length / BYTES_PER_STEP)
     this.#next()
     this.#value()
     this.#next()
@@ -149,7 +146,6 @@ export class JsonReader {
   /** Pushes the value that begins with the latest token. */
   #value(): void {
     const { api } = this.#lua
-    this.#lua.charge(STEPS_PER_VALUE)
     switch (this.#token) {
       case 'T_STRING':
         return this.#lua.pushText(this.#thread, this.#string)

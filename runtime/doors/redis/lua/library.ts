@@ -1,5 +1,5 @@
 /** Libraries for scripts, written in JavaScript. */
-import { GLOBALS, type Machine } from './machine.ts'
+import { GLOBALS, type Machine, TYPE } from './machine.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /** What a library contains. Null becomes the pointer that stands for JSON's `null`. */
@@ -12,7 +12,7 @@ export function addLibraries(lua: Machine, libraries: Readonly<Record<string, Li
   const { api, main } = lua
   const entries = Object.values(libraries).flatMap((library) => Object.values(library))
   const functions = entries.filter((entry) => typeof entry === 'function')
-  let next = lua.addFunctions(functions.map((func) => counted(lua, func)))
+  let next = lua.addFunctions(functions.map((func) => timed(lua, func)))
   for (const [name, library] of Object.entries(libraries)) {
     pushLibrary(lua, name)
     for (const [key, entry] of Object.entries(library)) {
@@ -27,15 +27,64 @@ export function addLibraries(lua: Machine, libraries: Readonly<Record<string, Li
   }
 }
 
-/** A call from Lua into JavaScript and back costs about as much as so many instructions of Lua. */
-const STEPS_PER_CALL = 40
-
-const counted =
+/** The counter in Lua's own code does not see what JavaScript does, so each call looks at the clock. */
+const timed =
   (lua: Machine, func: LuaFunction): LuaFunction =>
   (thread) => {
-    lua.charge(STEPS_PER_CALL)
+    lua.checkTime()
     return func(thread)
   }
+
+/**
+ * Lets the timer interrupt a function. It must call neither a script's functions nor a command, so that an
+ * interruption hits nothing but this Lua. A call with small arguments does without the timer, which would
+ * cost many times what the call costs, and which a busy machine can set off.
+ */
+export const interruptible =
+  (lua: Machine, func: LuaFunction): LuaFunction =>
+  (thread) =>
+    lua.budget === null || hasSmallArguments(lua, thread)
+      ? func(thread)
+      : lua.budget.interruptible(() => func(thread))
+
+/** Lets the timer interrupt every function of a library. */
+export const allInterruptible = (lua: Machine, library: Library): Library =>
+  Object.fromEntries(
+    Object.entries(library).map(([name, entry]) => [
+      name,
+      typeof entry === 'function' ? interruptible(lua, entry) : entry,
+    ]),
+  )
+
+const SMALL_BYTES = 8 * 1024
+const BYTES_PER_VALUE = 16
+
+function hasSmallArguments(lua: Machine, thread: number): boolean {
+  let left = SMALL_BYTES
+  for (let i = lua.api.lua_gettop(thread); i > 0 && left >= 0; i--) left = without(lua, thread, i, left)
+  return left >= 0
+}
+
+/** Subtracts the size of a value on the stack from so many bytes. It gives up below zero. */
+function without(lua: Machine, thread: number, index: number, bytes: number): number {
+  const { api } = lua
+  const type = api.lua_type(thread, index)
+  let left = bytes - BYTES_PER_VALUE
+  if (type === TYPE.string) {
+    lua.string(thread, index)
+    return left - lua.stringLength
+  }
+  if (type !== TYPE.table) return left
+  if (api.lua_checkstack(thread, 2) === 0) return -1
+  const top = api.lua_gettop(thread)
+  api.lua_pushnil(thread)
+  while (left >= 0 && api.lua_next(thread, index) !== 0) {
+    left = without(lua, thread, top + 2, without(lua, thread, top + 1, left))
+    api.lua_settop(thread, top + 1)
+  }
+  api.lua_settop(thread, top)
+  return left
+}
 
 /** Pushes the table of a library, which is made if there is none. */
 function pushLibrary(lua: Machine, name: string): void {

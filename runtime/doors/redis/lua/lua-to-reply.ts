@@ -1,9 +1,9 @@
 /** Writes the value that a script has returned as its reply, with the rules of Redis 7. */
 import { printNumber } from '../numbers.ts'
 import { ReplyWriter } from '../reply-writer.ts'
+import { castToLong } from './integers.ts'
 import { type Machine, REGISTRY, TYPE } from './machine.ts'
 
-const [STEPS_PER_VALUE, STEPS_PER_TABLE] = [10, 100]
 /** Fields that say how a table is written. */
 const FIELDS = [
   ...['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'],
@@ -44,7 +44,6 @@ export class LuaToReply {
   #value(): void {
     const { api } = this.#lua
     const thread = this.#thread
-    this.#lua.charge(STEPS_PER_VALUE)
     switch (api.lua_type(thread, -1)) {
       case TYPE.string:
         this.#bulk()
@@ -90,7 +89,6 @@ export class LuaToReply {
 
   #table(): void {
     const { api } = this.#lua
-    this.#lua.charge(STEPS_PER_TABLE)
     if (this.#isTyped()) api.lua_settop(this.#thread, -2)
     else this.#array()
   }
@@ -102,7 +100,7 @@ export class LuaToReply {
   #isTyped(): boolean {
     const { api } = this.#lua
     const reply = this.#reply
-    const text = () => this.#lua.text(this.#thread, -1)
+    const text = () => this.#lua.line(this.#thread, -1)
     if (this.#has('err', TYPE.string)) reply.error(text())
     else if (this.#has('ok', TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
     else if (this.#has('double', TYPE.number))
@@ -149,7 +147,6 @@ export class LuaToReply {
     let count = 0
     api.lua_pushnil(thread)
     for (; api.lua_next(thread, -2) !== 0; count++) api.lua_settop(thread, -2)
-    this.#lua.charge(count)
     if (isMap) this.#reply.map(count)
     else this.#reply.set(count)
     api.lua_pushnil(thread)
@@ -171,7 +168,6 @@ export class LuaToReply {
       type = api.lua_type(thread, -1)
       api.lua_settop(thread, -2)
     }
-    this.#lua.charge(count)
     this.#reply.array(count)
     for (let i = 1; i <= count; i++) {
       api.lua_rawgeti(thread, -1, i)
@@ -180,9 +176,7 @@ export class LuaToReply {
   }
 }
 
-/** Turns a number into a 64-bit integer as a processor does: what does not fit becomes the least one. */
 function truncated(number: number): number | bigint {
   const whole = Math.trunc(number)
-  if (Number.isSafeInteger(whole)) return whole
-  return Math.abs(whole) < 2 ** 63 ? BigInt(whole) : -(2n ** 63n)
+  return Number.isSafeInteger(whole) ? whole : castToLong(whole)
 }

@@ -1,20 +1,10 @@
 /**
- * One Lua with its memory and its bounds: what a script may compute is counted in steps, so that a busy
- * computer never ends a good script. An exception of JavaScript ends a script that has used up its steps.
- * No `pcall` of Lua can catch it, and afterwards this Lua is unusable.
+ * One Lua with its memory. An exception of JavaScript ends a script that has used up its time. No `pcall` of
+ * Lua can catch it, and afterwards this Lua is unusable.
  */
-import { ProgramStopped } from '../reply-error.ts'
-import { threadTimeMs } from './thread-time.ts'
+import { VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
+import { ScriptStopped, type TimeBudget } from './time-budget.ts'
 import { addFunctions, instantiate, type LuaApi, type LuaFunction, type LuaInstance } from './web-assembly.ts'
-
-/** The interpreter has stopped a script, which has used up what it may use. */
-export class ScriptStopped extends ProgramStopped {}
-
-export interface Bounds {
-  /** Instructions of Lua in one script. Whatever else costs time is counted as so many instructions. */
-  readonly stepsMax: number
-  readonly memoryBytesMax: number
-}
 
 /** Positions on the stack that name something else. */
 export const REGISTRY = -10_000
@@ -34,21 +24,13 @@ export const TYPE = {
 /** Option of `lua_pcall` and of results: as many as there are. */
 export const ALL_RESULTS = -1
 
-/** Lua tells us after so many instructions. */
-const STEPS_BETWEEN_CHECKS = 500
-const COUNT_EVENT = 8
-/** Memory that is taken costs time to find, to fill and to clean up: so many bytes cost one more step. */
-const STEPS_PER_ALLOCATION = 20
-const BYTES_PER_STEP_LOG2 = 4
 /**
- * Some instructions can cost much more than others, such as the comparison of long strings. So the
- * processor's time has a bound, too. It is far above what all steps cost, because code that has not
- * been compiled yet is slow.
+ * Longest string that JavaScript takes from a script or makes for it. Nothing interrupts a built-in function
+ * of JavaScript, so the size of its input has a bound.
  */
-const WALL_MS_BEFORE_CPU = 100
-const WALL_MS_BETWEEN_LOOKS = 10
-const CPU_MS_MAX = 250
-const ALLOCATIONS_BETWEEN_LOOKS = 256
+const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
+/** Longest error or status; the rest is cut off. */
+const LINE_BYTES_MAX = 64 * 1024
 
 /** The first byte of compiled code. */
 const COMPILED = '\x1b'
@@ -64,37 +46,29 @@ export class Machine {
   buffer: Buffer
   /** Number of scripts so far. What a script has chosen for itself is forgotten when this changes. */
   scripts = 0
+  /** The time that the present script has left; null while this Lua is set up. */
+  budget: TimeBudget | null = null
   readonly #instance: LuaInstance
-  readonly #bounds: Bounds
   #words: Uint32Array
-  #steps = 0
-  #allocations = 0
-  /** When the processor's time is looked at next. */
-  #looksAtMs = 0
-  #cpuMs = Number.NaN
   #scratch: number
   #scratchBytes = FIRST_SCRATCH_BYTES
   /** Where Lua writes the length of a string. */
   readonly #lengthAt: number
   readonly #names = new Map<string, number>()
 
-  constructor(bounds: Bounds) {
-    this.#bounds = bounds
-    this.#instance = instantiate(
-      (bytes) => bytes <= bounds.memoryBytesMax,
-      () => this.#view(),
-    )
-    const { api, table, memory } = this.#instance
+  constructor(memoryBytesMax: number) {
+    this.#instance = instantiate({
+      memoryBytesMax,
+      hasGrown: () => this.#view(),
+      checkTime: () => this.checkTime(),
+    })
+    const { api, memory } = this.#instance
     this.api = api
     this.buffer = Buffer.from(memory.buffer)
     this.#words = new Uint32Array(memory.buffer)
-    this.restart()
-    const allocate = (_: number, at: number, _before: number, bytes: number) => this.#allocate(at, bytes)
-    const allocator = addFunctions(table, [allocate], { parameters: 4, results: 1 })
-    const count = () => this.#count()
-    const hook = addFunctions(table, [count], { parameters: 2, results: 0 })
-    this.main = api.lua_newstate(allocator, 0)
-    api.lua_sethook(this.main, hook, COUNT_EVENT, STEPS_BETWEEN_CHECKS)
+    this.main = api.luaL_newstate()
+    // The default would print to a file.
+    api.lua_atpanic(this.main, 0)
     this.#scratch = api.malloc(FIRST_SCRATCH_BYTES)
     this.#lengthAt = api.malloc(4)
   }
@@ -109,60 +83,31 @@ export class Machine {
     this.#words = new Uint32Array(buffer)
   }
 
-  /** Lua takes, changes and gives back its memory with this. Zero bytes give it back. */
-  #allocate(at: number, bytes: number): number {
-    if (bytes === 0) {
-      if (at !== 0) this.api.free(at)
-      return 0
-    }
-    this.#steps -= STEPS_PER_ALLOCATION + (bytes >>> BYTES_PER_STEP_LOG2)
-    // No instruction runs while the compiler reads a script, or while its arguments are handed over.
-    if (++this.#allocations % ALLOCATIONS_BETWEEN_LOOKS === 0) this.#lookAtTime()
-    return this.api.realloc(at, bytes)
-  }
-
-  /** Gives the next script all its steps. */
-  restart(): void {
+  /** Prepares the next script. */
+  begin(budget: TimeBudget): void {
     this.scripts++
-    this.#steps = this.#bounds.stepsMax
-    this.#looksAtMs = performance.now() + WALL_MS_BEFORE_CPU
-    this.#cpuMs = Number.NaN
+    this.budget = budget
+    budget.check()
   }
 
-  /** Counts steps. @throws {ScriptStopped} there are none left. */
-  charge(steps: number): void {
-    this.#steps -= steps
-    if (!(this.#steps >= 0))
-      throw new ScriptStopped('ERR The script needs too many steps and has been stopped')
+  /** @throws {ScriptStopped} the script has no time left. */
+  checkTime(): void {
+    this.budget?.check()
   }
 
-  #count(): void {
-    this.charge(STEPS_BETWEEN_CHECKS)
-    this.#lookAtTime()
-  }
-
-  #lookAtTime(): void {
-    const nowMs = performance.now()
-    if (nowMs < this.#looksAtMs) return
-    this.#looksAtMs = nowMs + WALL_MS_BETWEEN_LOOKS
-    const cpuMs = threadTimeMs()
-    if (Number.isNaN(this.#cpuMs)) this.#cpuMs = cpuMs
-    if (cpuMs - this.#cpuMs > CPU_MS_MAX) this.charge(Number.POSITIVE_INFINITY)
-  }
-
-  /** Steps that the current or latest script has used. */
-  get stepsUsed(): number {
-    return this.#bounds.stepsMax - this.#steps
-  }
-
-  /** Each coroutine counts its instructions from zero, so its start costs as much as could go uncounted. */
-  chargeCoroutine(): void {
-    this.charge(STEPS_BETWEEN_CHECKS)
+  /** Is called before JavaScript works on a string. @throws {ScriptStopped} the string is too long. */
+  checkSize(bytes: number): void {
+    if (bytes <= SHORT_BYTES) return
+    if (bytes > TEXT_BYTES_MAX)
+      throw new ScriptStopped(
+        `ERR the script needs a string of more than ${TEXT_BYTES_MAX} bytes; no key was changed`,
+      )
+    this.checkTime()
   }
 
   /** Makes functions callable from Lua. @returns the address of the first; the others follow. */
   addFunctions(functions: readonly LuaFunction[]): number {
-    return addFunctions(this.#instance.table, functions, { parameters: 1, results: 1 })
+    return addFunctions(this.#instance.table, functions)
   }
 
   /** Finds the function of C at this position of the stack. */
@@ -195,10 +140,20 @@ export class Machine {
   /** Pushes a string; each character stands for one byte. */
   pushText(thread: number, text: string): void {
     const { length } = text
+    this.checkSize(length)
     const at = this.#room(length)
     const { buffer } = this
     if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
     else buffer.write(text, at, 'latin1')
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /** Pushes a text so many times over, as one string. */
+  pushRepeated(thread: number, text: string, count: number): void {
+    const length = text.length * count
+    this.checkSize(length)
+    const at = this.#room(length)
+    if (length > 0) this.buffer.fill(text, at, at + length, 'latin1')
     this.api.lua_pushlstring(thread, at, length)
   }
 
@@ -247,17 +202,28 @@ export class Machine {
   /** Reads a string as text with one character for each byte. */
   text(thread: number, index: number): string {
     const at = this.string(thread, index)
-    return at === 0 ? '' : this.buffer.toString('latin1', at, at + this.stringLength)
+    return at === 0 ? '' : this.#read(at, this.stringLength)
   }
 
   argumentText(thread: number, index: number): string {
     const at = this.argument(thread, index)
-    return this.buffer.toString('latin1', at, at + this.stringLength)
+    return this.#read(at, this.stringLength)
+  }
+
+  /** Reads a string that becomes an error or a status. */
+  line(thread: number, index: number): string {
+    const at = this.string(thread, index)
+    return at === 0 ? '' : this.#read(at, Math.min(this.stringLength, LINE_BYTES_MAX))
+  }
+
+  #read(at: number, length: number): string {
+    this.checkSize(length)
+    return this.buffer.toString('latin1', at, at + length)
   }
 
   /** Reads a text in the memory up to its zero byte. */
   textAt(at: number): string {
-    return this.buffer.toString('latin1', at, this.buffer.indexOf(0, at))
+    return this.#read(at, Math.min(this.buffer.indexOf(0, at) - at, LINE_BYTES_MAX))
   }
 
   /** Returns Lua's name for the type of a value on the stack. */

@@ -4,6 +4,7 @@ import { printNumber } from '../numbers.ts'
 import { Args } from '../request-reader.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { sha1 } from '../sha1.ts'
+import { castToInt, intArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 import { Random } from './random.ts'
@@ -22,20 +23,16 @@ export interface ScriptCall {
 }
 
 /**
- * Carries out one Redis command for the script. The arguments lie in the memory of the script, and are valid
- * until this returns. What it throws ends the script and reaches the caller of the script.
+ * Carries out one Redis command for the script. The arguments are valid until this returns. What it throws
+ * ends the script and reaches the caller of the script. The timer never interrupts it.
  *
  * @returns the reply, errors included, in RESP of the version asked for. It is valid until the next call, and
  * any bytes may follow it.
  */
 export type CallRedis = (args: Args, protocol: 2 | 3) => Uint8Array
 
-/** Receives what a script writes with `redis.log`. The level is 0 for debugging up to 3 for warnings. */
-export type ScriptLogger = (level: number, text: string) => void
-
-/** A command costs about as much as so many instructions of Lua. */
-const STEPS_PER_CALL = 300
-const HASH_STEPS = 500
+/** Arguments of so many bytes together need no memory of their own. */
+const ARGUMENTS_BYTES = 16 * 1024
 const [LOG_LEVEL_MAX, REPLICATE_ALL] = [3, 3]
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
@@ -43,8 +40,8 @@ export class RedisLibrary {
   /** What `redis.setresp` has chosen. */
   protocol: 2 | 3 = 2
   readonly #lua: Machine
-  readonly #logger: ScriptLogger
   readonly #args = new Args()
+  readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
   readonly #replies: ReplyToLua
   #call: CallRedis | null = null
   #isAllowed: ScriptCall['isAllowed']
@@ -53,9 +50,8 @@ export class RedisLibrary {
   /** Numbers for a script that has called `math.randomseed`. */
   #seeded: Random | null = null
 
-  constructor(lua: Machine, logger: ScriptLogger) {
+  constructor(lua: Machine) {
     this.#lua = lua
-    this.#logger = logger
     this.#replies = new ReplyToLua(lua)
   }
 
@@ -69,6 +65,7 @@ export class RedisLibrary {
 
   end(): void {
     this.#call = null
+    this.#args.buffer = this.#argumentBytes
   }
 
   libraries(): { readonly redis: Library; readonly math: Library } {
@@ -95,7 +92,7 @@ export class RedisLibrary {
       math: {
         random: (thread) => this.#nextRandom(thread),
         randomseed: (thread) => {
-          const seed = this.#lua.api.luaL_checkinteger(thread, 1)
+          const seed = intArgument(this.#lua, thread, 1)
           this.#seeded = new Random()
           this.#seeded.seed(seed)
           return 0
@@ -117,7 +114,6 @@ export class RedisLibrary {
   /** Carries out a command. If `raises`, its error is an error of Lua; otherwise it is the result. */
   #command(thread: number, raises: boolean): number {
     const lua = this.#lua
-    lua.charge(STEPS_PER_CALL)
     const problem = this.#arguments(thread)
     if (problem !== null) {
       pushError(lua, thread, problem)
@@ -145,6 +141,7 @@ export class RedisLibrary {
     const count = lua.api.lua_gettop(thread)
     if (count === 0) return 'Please specify at least one argument for this redis lib call'
     args.clear()
+    let bytes = 0
     for (let i = 1; i <= count; i++) {
       if (lua.api.lua_type(thread, i) === TYPE.number) {
         // Lua itself would print only 14 digits.
@@ -154,21 +151,39 @@ export class RedisLibrary {
       const at = lua.string(thread, i)
       if (at === 0) return 'Lua redis lib command arguments must be strings or integers'
       args.add(at, at + lua.stringLength)
+      bytes += lua.stringLength
     }
-    // The memory may have moved meanwhile.
-    args.buffer = lua.buffer
+    lua.checkSize(bytes)
+    this.#copyArguments(bytes)
     return null
+  }
+
+  /** Moves the arguments out of Lua's memory. Commands expect them one behind the other, as in a request. */
+  #copyArguments(bytes: number): void {
+    const { starts, ends, count } = this.#args
+    const from = this.#lua.buffer
+    const to = bytes > ARGUMENTS_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#argumentBytes
+    for (let i = 0, at = 0; i < count; i++) {
+      const start = starts[i] as number
+      const end = ends[i] as number
+      starts[i] = at
+      // A short loop beats the call into the engine.
+      if (end - start > 64) at += from.copy(to, at, start, end)
+      else for (let j = start; j < end; j++) to[at++] = from[j] as number
+      ends[i] = at
+    }
+    this.#args.buffer = to
   }
 
   #errorReply(thread: number): number {
     const isText = this.#isOneText(thread)
-    const text = isText ? this.#lua.text(thread, 1) : WRONG_ARGUMENTS
+    const text = isText ? this.#lua.line(thread, 1) : WRONG_ARGUMENTS
     pushError(this.#lua, thread, isText && !text.startsWith('-') ? `-${text}` : text)
     return 1
   }
 
   #statusReply(thread: number): number {
-    if (this.#isOneText(thread)) pushField(this.#lua, thread, 'ok', this.#lua.text(thread, 1))
+    if (this.#isOneText(thread)) pushField(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
     else pushError(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }
@@ -182,31 +197,27 @@ export class RedisLibrary {
     const lua = this.#lua
     if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
     const at = lua.argument(thread, 1)
-    lua.charge(HASH_STEPS + (lua.stringLength >>> 2))
+    lua.checkSize(lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
     return 1
   }
 
+  /** Checks the arguments and writes nothing: a client must not fill the server's log. */
   #writeLog(thread: number): number {
     const { api } = this.#lua
     const count = api.lua_gettop(thread)
     if (count < 2) return this.#fail(thread, 'redis.log() requires two arguments or more.')
     if (api.lua_isnumber(thread, 1) === 0)
       return this.#fail(thread, 'First argument must be a number (log level).')
-    const level = Math.trunc(api.lua_tonumber(thread, 1))
+    const level = castToInt(api.lua_tonumber(thread, 1))
     if (!(level >= 0 && level <= LOG_LEVEL_MAX)) return this.#fail(thread, 'Invalid debug level.')
-    const words: string[] = []
-    for (let i = 2; i <= count; i++) {
-      if (api.lua_isstring(thread, i) === 1) words.push(this.#lua.text(thread, i))
-    }
-    this.#logger(level, words.join(' '))
     return 0
   }
 
   #setProtocol(thread: number): number {
     const { api } = this.#lua
     if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.setresp() requires one argument.')
-    const protocol = Math.trunc(api.lua_tonumber(thread, 1))
+    const protocol = castToInt(api.lua_tonumber(thread, 1))
     if (protocol !== 2 && protocol !== 3) return this.#fail(thread, 'RESP version must be 2 or 3.')
     this.protocol = protocol
     return 0
@@ -216,7 +227,7 @@ export class RedisLibrary {
   #setReplication(thread: number): number {
     const { api } = this.#lua
     if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.set_repl() requires two arguments.')
-    if ((api.lua_tonumber(thread, 1) & ~REPLICATE_ALL) === 0) return 0
+    if ((castToInt(api.lua_tonumber(thread, 1)) & ~REPLICATE_ALL) === 0) return 0
     const names = 'REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE'
     return this.#fail(thread, `Invalid replication flags. Use ${names}.`)
   }
@@ -231,10 +242,10 @@ export class RedisLibrary {
       api.lua_pushnumber(thread, fraction)
       return 1
     }
-    const least = count === 1 ? 1 : api.luaL_checkinteger(thread, 1)
-    const greatest = api.luaL_checkinteger(thread, count)
+    const least = count === 1 ? 1 : intArgument(lua, thread, 1)
+    const greatest = intArgument(lua, thread, count)
     if (least > greatest) return lua.refuse(thread, count, 'interval is empty')
-    api.lua_pushnumber(thread, Math.floor(fraction * (greatest - least + 1)) + least)
+    api.lua_pushnumber(thread, Math.floor(fraction * ((greatest - least + 1) | 0)) + least)
     return 1
   }
 }

@@ -5,9 +5,6 @@ const [CR, MINUS, ZERO, TRUE] = [13, 45, 48, 116]
 /** A number of so many digits is exact. */
 const EXACT_DIGITS = 15
 
-/** What each value costs, in steps: it is read here and pushed there. */
-const STEPS_PER_VALUE = 10
-
 /** Stack that one level of a nested reply needs. */
 const SLOTS = 10
 
@@ -29,7 +26,6 @@ export class ReplyToLua {
 
   #value(thread: number): void {
     const lua = this.#lua
-    lua.charge(STEPS_PER_VALUE)
     const type = String.fromCharCode(this.#bytes[this.#at++] as number)
     switch (type) {
       case ':':

@@ -23,7 +23,7 @@ export class SealedTables {
     this.#refuseWrite = lua.addFunctions([
       (thread) => lua.fail(thread, READ_ONLY),
       (thread) => {
-        const name = lua.text(thread, 2)
+        const name = lua.line(thread, 2)
         return lua.fail(thread, `Script attempted to access nonexistent global variable '${name}'`)
       },
     ])

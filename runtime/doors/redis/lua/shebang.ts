@@ -7,6 +7,7 @@ import { splitLine } from '../request-reader.ts'
 /** A script cannot run as it is written. Nothing of it has run. */
 export class ScriptRefused extends ReplyError {}
 
+const LINE_BYTES_MAX = 64 * 1024
 const SCRIPT_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const
 type ScriptFlag = (typeof SCRIPT_FLAGS)[number]
 
@@ -19,7 +20,7 @@ type ScriptFlag = (typeof SCRIPT_FLAGS)[number]
 export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
   if (!source.startsWith('#!')) return null
   const end = source.indexOf('\n')
-  if (end < 0) throw new ScriptRefused('ERR Invalid script shebang')
+  if (end < 0 || end > LINE_BYTES_MAX) throw new ScriptRefused('ERR Invalid script shebang')
   const [engine, ...options] = splitLine(source.slice(0, end)) ?? []
   if (engine === undefined) throw new ScriptRefused('ERR Invalid engine in script shebang')
   if (engine !== '#!lua') throw new ScriptRefused(`ERR Unexpected engine in script shebang: ${engine}`)

@@ -1,11 +1,11 @@
 /** The library `struct`: packs values into bytes as a structure of C has them, and unpacks them. */
+import { castToLong, castToUnsignedLong, longArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import type { Machine } from './machine.ts'
 
 const INTEGER_BYTES_MAX = 32
 const ALIGNMENT_DEFAULT = 8
 const INT_MAX = 2 ** 31 - 1
-const STEPS_PER_ITEM = 200
 
 /** Sizes on a 64-bit computer, where Redis runs. Other letters have a size of their own, or none. */
 const SIZES: Readonly<Record<string, number>> = {
@@ -35,13 +35,12 @@ class Format {
   constructor(lua: Machine, thread: number) {
     this.#lua = lua
     this.#thread = thread
-    this.#text = lua.argumentText(thread, 1).split('\0')[0] ?? ''
+    this.#text = lua.argumentText(thread, 1).split('\0', 1)[0] ?? ''
   }
 
   /** Reads the item that follows `position` bytes. @returns null at the end. */
   next(position: number): Item | null {
     while (this.#at < this.#text.length) {
-      this.#lua.charge(STEPS_PER_ITEM)
       const letter = this.#text[this.#at++] ?? ''
       const size = this.#size(letter)
       if (size === null) {
@@ -108,6 +107,7 @@ function pack(lua: Machine, thread: number): number {
       const text = lua.argumentText(thread, argument++)
       const length = size === 0 ? text.length : size
       if (text.length < length) lua.refuse(thread, argument, 'string too short')
+      lua.checkSize(result.length + length)
       result += text.slice(0, length) + (letter === 's' ? '\0' : '')
     } else {
       const number = lua.api.luaL_checknumber(thread, argument++)
@@ -122,14 +122,8 @@ function pack(lua: Machine, thread: number): number {
 /** Writes an integer, the lowest byte first. Bytes beyond the eighth are zero. */
 function integerBytes(number: number, size: number): Buffer {
   const bytes = Buffer.alloc(Math.max(size, 8))
-  bytes.writeBigUInt64LE(BigInt.asUintN(64, toInteger(number)))
+  bytes.writeBigUInt64LE(number < 0 ? BigInt.asUintN(64, castToLong(number)) : castToUnsignedLong(number))
   return bytes.subarray(0, size)
-}
-
-/** What does not fit into 64 bits becomes the least integer, as on usual processors. */
-function toInteger(number: number): bigint {
-  const isFitting = number >= -(2 ** 63) && number < 2 ** 64
-  return isFitting ? BigInt(Math.trunc(number)) : -(2n ** 63n)
 }
 
 function floatBytes(number: number, size: number): Buffer {
@@ -144,8 +138,10 @@ function unpack(lua: Machine, thread: number): number {
   const format = new Format(lua, thread)
   const start = lua.argument(thread, 2)
   const length = lua.stringLength
-  const first = api.luaL_optinteger(thread, 3, 1)
-  if (first <= 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
+  const given = longArgument(lua, thread, 3, 1)
+  if (given === 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
+  // The position has no sign in C.
+  const first = given < 0 ? given + 2 ** 64 : given
   const check = (from: number, size: number) => {
     if (!(size >= 0 && from + size <= length)) lua.refuse(thread, 2, 'data string too short')
   }

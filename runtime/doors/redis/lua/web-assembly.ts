@@ -1,6 +1,7 @@
 /** Loads Lua 5.1 in WebAssembly, and makes functions of JavaScript callable from there. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { leb128, metered } from './metering.ts'
 
 type Func = (...args: number[]) => number
 /** A function that Lua calls. It gets the Lua thread that calls it. */
@@ -36,18 +37,18 @@ const { WebAssembly } = globalThis as unknown as { readonly WebAssembly: WebAsse
 
 /** The functions of the library that are used, under their names in C. Strings are addresses. */
 const FUNCTIONS = [
-  ...['malloc', 'free', 'realloc', 'stackSave', 'stackRestore', 'setThrew', '__wasm_call_ctors'],
+  ...['malloc', 'free', 'stackSave', 'stackRestore', 'setThrew', '__wasm_call_ctors'],
   ...['luaopen_base', 'luaopen_table', 'luaopen_string', 'luaopen_math'],
   ...['luaL_loadbuffer', 'luaL_where', 'luaL_argerror', 'luaL_ref', 'luaL_unref', 'luaL_checkstack'],
-  ...['luaL_checklstring', 'luaL_checknumber', 'luaL_checkinteger', 'luaL_checktype', 'luaL_optinteger'],
-  ...['lua_newstate', 'lua_sethook', 'lua_gc', 'lua_getstack', 'lua_getinfo', 'lua_checkstack'],
+  ...['luaL_checklstring', 'luaL_checknumber', 'luaL_checktype'],
+  ...['luaL_newstate', 'lua_atpanic', 'lua_gc', 'lua_getstack', 'lua_getinfo', 'lua_checkstack'],
   ...['lua_gettop', 'lua_settop', 'lua_pushvalue', 'lua_insert', 'lua_remove', 'lua_replace'],
-  ...['lua_type', 'lua_typename', 'lua_isnumber', 'lua_isstring', 'lua_objlen'],
+  ...['lua_type', 'lua_typename', 'lua_isnumber', 'lua_isstring'],
   ...['lua_tonumber', 'lua_toboolean', 'lua_tolstring', 'lua_touserdata', 'lua_topointer', 'lua_tocfunction'],
   ...['lua_pushnil', 'lua_pushnumber', 'lua_pushboolean', 'lua_pushlstring'],
   ...['lua_pushcclosure', 'lua_pushlightuserdata', 'lua_createtable', 'lua_gettable', 'lua_settable'],
   ...['lua_rawget', 'lua_rawset', 'lua_rawgeti', 'lua_rawseti'],
-  ...['lua_setmetatable', 'lua_getmetatable', 'lua_next', 'lua_concat', 'lua_lessthan'],
+  ...['lua_setmetatable', 'lua_getmetatable', 'lua_next', 'lua_concat'],
   ...['lua_call', 'lua_pcall', 'lua_error'],
 ] as const
 
@@ -69,18 +70,28 @@ export class LuaPanic extends Error {}
 /** The compiled library, from the first script on. */
 let lua: Module | undefined
 
+/** Lua never needs this import for itself, so the counter calls it (see metering.ts). */
+const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
+/** The host is called after so many loops and calls, which take some microseconds. */
+const COUNT = 5000
+
 function compile(): Module {
-  const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
-  return new WebAssembly.Module(readFileSync(path))
+  const bytes = readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))
+  const imports = WebAssembly.Module.imports(new WebAssembly.Module(bytes))
+  const host = imports.findIndex(({ name }) => name === COUNTER_IMPORT)
+  return new WebAssembly.Module(metered(bytes, host))
 }
 
-/**
- * Makes a new Lua, with a memory of its own. It reaches no file, clock, or other thing outside.
- *
- * @param mayGrow - decides whether the memory may have so many bytes.
- * @param hasGrown - is called after the memory has moved to another buffer.
- */
-export function instantiate(mayGrow: (bytes: number) => boolean, hasGrown: () => void): LuaInstance {
+interface Host {
+  readonly memoryBytesMax: number
+  /** Is called after the memory has moved to another buffer. */
+  hasGrown(): void
+  /** Is called every few microseconds, whatever Lua does. What it throws ends this Lua. */
+  checkTime(): void
+}
+
+/** Makes a new Lua, with a memory of its own. It reaches no file, clock, or other thing outside. */
+export function instantiate(host: Host): LuaInstance {
   lua ??= compile()
   const module = lua
   const imports: Record<string, Record<string, unknown>> = { env: {}, wasi_snapshot_preview1: {} }
@@ -92,6 +103,10 @@ export function instantiate(mayGrow: (bytes: number) => boolean, hasGrown: () =>
   }
   imports['env'] = {
     ...imports['env'],
+    [COUNTER_IMPORT](): number {
+      host.checkTime()
+      return COUNT
+    },
     exit(): never {
       throw new LuaPanic('Lua has given up')
     },
@@ -110,13 +125,14 @@ export function instantiate(mayGrow: (bytes: number) => boolean, hasGrown: () =>
       throw JUMP
     },
     emscripten_memcpy_js(to: number, from: number, bytes: number): void {
+      host.checkTime()
       new Uint8Array(memory.buffer).copyWithin(to, from, from + bytes)
     },
     emscripten_resize_heap(bytes: number): number {
-      const pages = (bytes - memory.buffer.byteLength + 65_535) >>> 16
-      if (!mayGrow(bytes)) return 0
-      memory.grow(pages)
-      hasGrown()
+      // The size has 32 bits without a sign.
+      if (bytes >>> 0 > host.memoryBytesMax) return 0
+      memory.grow((bytes - memory.buffer.byteLength + 65_535) >>> 16)
+      host.hasGrown()
       return 1
     },
   }
@@ -131,24 +147,17 @@ export function instantiate(mayGrow: (bytes: number) => boolean, hasGrown: () =>
   return { api, memory, table }
 }
 
-/** Number of parameters and results, which are all 32-bit integers. */
-interface Signature {
-  readonly parameters: number
-  readonly results: number
-}
-
 /**
  * Puts functions of JavaScript into the table of Lua's functions, where only functions of WebAssembly may
  * be. So this makes a module that imports all of them and exports them again.
  */
-export function addFunctions(table: Table, functions: readonly unknown[], signature: Signature): number {
-  const { parameters, results } = signature
-  const integers = (count: number) => [count, ...Array<number>(count).fill(0x7f)]
+export function addFunctions(table: Table, functions: readonly LuaFunction[]): number {
   const names = functions.map((_, index) => [2, 97 + Math.floor(index / 26), 97 + (index % 26)])
   const module = new WebAssembly.Module(
     Uint8Array.from([
       ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-      ...section(1, [[0x60, ...integers(parameters), ...integers(results)]]),
+      // The one type has one parameter and one result, which are integers of 32 bits.
+      ...section(1, [[0x60, 1, 0x7f, 1, 0x7f]]),
       ...section(
         2,
         names.map((name) => [1, 0x6a, ...name, 0, 0]),
@@ -170,9 +179,4 @@ export function addFunctions(table: Table, functions: readonly unknown[], signat
 function section(id: number, items: readonly (readonly number[])[]): number[] {
   const body = [...leb128(items.length), ...items.flat()]
   return [id, ...leb128(body.length), ...body]
-}
-
-/** Writes a number as WebAssembly does: seven bits in each byte, the lowest first. */
-function leb128(number: number): number[] {
-  return number < 128 ? [number] : [(number & 127) | 128, ...leb128(number >>> 7)]
 }

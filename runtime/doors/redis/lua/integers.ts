@@ -1,0 +1,95 @@
+/**
+ * The integers of C, as wide as they are in Redis on x86-64. There `int` has 32 bits, while `long`, `size_t`
+ * and Lua's own integer have 64. In WebAssembly they all have 32. So no function of Lua's library may turn a
+ * script's number into an integer by itself: its arguments are converted here first.
+ */
+import { interruptible } from './library.ts'
+import { type Machine, TYPE } from './machine.ts'
+import type { LuaFunction } from './web-assembly.ts'
+
+const INT_MIN = -(2 ** 31)
+const LONG_MIN = -(2 ** 63)
+const UNSIGNED_LONG_MAX = 2n ** 64n - 1n
+/** Every string is shorter than this, so a position beyond it means the same as this one. */
+const POSITION_MAX = 2 ** 30
+
+/** Casts to `int`. The processor turns what does not fit into the least integer. */
+export const castToInt = (number: number): number => (Math.abs(number) < 2 ** 31 ? number | 0 : INT_MIN)
+
+/** Casts to `long`, with the result as a number. */
+const truncated = (number: number): number => (Math.abs(number) < 2 ** 63 ? Math.trunc(number) : LONG_MIN)
+
+export const castToLong = (number: number): bigint => BigInt(truncated(number))
+
+/** Casts to `unsigned long`. The processor has no instruction for it, so the compiler casts to `long`. */
+export function castToUnsignedLong(number: number): bigint {
+  if (number >= 2 ** 64) return 0n
+  return number >= 2 ** 63 ? BigInt(number) : BigInt.asUintN(64, castToLong(number))
+}
+
+/** Reads an argument as `luaL_checkinteger` does; with a default, as `luaL_optinteger` does. */
+export function longArgument(lua: Machine, thread: number, index: number, usual?: number): number {
+  if (usual !== undefined && lua.api.lua_type(thread, index) <= TYPE.nil) return usual
+  return truncated(lua.api.luaL_checknumber(thread, index))
+}
+
+/** Reads an argument as `luaL_checkint` does, which keeps the lowest 32 bits of the `long`. */
+export const intArgument = (lua: Machine, thread: number, index: number, usual?: number): number =>
+  longArgument(lua, thread, index, usual) | 0
+
+/** Makes a function of Lua read these arguments as `int`. Without any index, it reads all of them so. */
+export const withInts = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+  converting(lua, func, indexes, (long) => long | 0)
+
+/** Makes a function of Lua read these arguments as positions in a string, which have 64 bits. */
+export const withPositions = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+  converting(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
+
+function converting(
+  { api }: Machine,
+  func: LuaFunction,
+  indexes: readonly number[],
+  convert: (long: number) => number,
+): LuaFunction {
+  return (thread) => {
+    const count = indexes.length === 0 ? api.lua_gettop(thread) : indexes.length
+    for (let i = 0; i < count; i++) {
+      const index = indexes[i] ?? i + 1
+      // What is no number counts as 0 here, so it stays as it is for the function to refuse.
+      const number = api.lua_tonumber(thread, index)
+      if (Math.abs(number) < POSITION_MAX) continue
+      api.lua_pushnumber(thread, convert(truncated(number)))
+      api.lua_replace(thread, index)
+    }
+    return func(thread)
+  }
+}
+
+const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
+
+/** Makes `tonumber`, which reads a text in another base than 10 as `strtoul` does. */
+export function toNumber(lua: Machine, ofLua: LuaFunction): LuaFunction {
+  const decimal = withInts(lua, ofLua, 2)
+  const other = interruptible(lua, (thread) => {
+    const base = intArgument(lua, thread, 2)
+    const text = lua.argumentText(thread, 1)
+    if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')
+    const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
+    const number = unsignedOf(base === 16 ? digits.replace(/^0x/i, '') : digits, base)
+    if (number === null) lua.api.lua_pushnil(thread)
+    else if (number > UNSIGNED_LONG_MAX) lua.api.lua_pushnumber(thread, Number(UNSIGNED_LONG_MAX))
+    else lua.api.lua_pushnumber(thread, Number(sign === '-' ? BigInt.asUintN(64, -number) : number))
+    return 1
+  })
+  return (thread) => (intArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
+}
+
+/** Reads digits. Of a number that is far too great, it reads only the beginning. Null: one is no digit. */
+function unsignedOf(digits: string, base: number): bigint | null {
+  const last = (base - 1).toString(base)
+  if (!new RegExp(base > 10 ? `^[0-9a-${last}]+$` : `^[0-${last}]+$`, 'i').test(digits)) return null
+  let number = 0n
+  for (const digit of digits.replace(/^0+/, '').slice(0, 65))
+    number = number * BigInt(base) + BigInt(Number.parseInt(digit, base))
+  return number
+}

@@ -1,0 +1,145 @@
+/**
+ * Adds a counter to a module of WebAssembly, so that its host can stop any computation in it.
+ *
+ * Code can only run for long by repeating a loop or by calling functions. So each loop and each function
+ * begins by counting down. At zero it calls the host, which either throws or returns the next count. This
+ * covers Lua's instructions, its compiler, its collector and its library alike, and knows none of them.
+ */
+
+const [GLOBAL_SECTION, CODE_SECTION] = [6, 10]
+const HEADER_BYTES = 8
+/** Instructions, as in the specification of WebAssembly, section 5.4. */
+const [LOOP, IF, END, BR_TABLE, CALL] = [0x03, 0x04, 0x0b, 0x0e, 0x10]
+const [GLOBAL_GET, GLOBAL_SET, I32_CONST, F32_CONST, F64_CONST] = [0x23, 0x24, 0x41, 0x43, 0x44]
+const [I32_EQZ, I32_SUB] = [0x45, 0x6b]
+const [I32, MUTABLE, NO_RESULT] = [0x7f, 1, 0x40]
+
+/** The instructions that Lua's module may have, as first code, last code, and number of integer operands. */
+const OPERANDS: readonly (readonly [number, number, number])[] = [
+  [0x00, 0x01, 0],
+  [0x02, 0x04, 1],
+  [0x05, 0x05, 0],
+  [0x0b, 0x0b, 0],
+  [0x0c, 0x0d, 1],
+  [0x0f, 0x0f, 0],
+  [0x10, 0x10, 1],
+  [0x11, 0x11, 2],
+  [0x1a, 0x1b, 0],
+  [0x20, 0x24, 1],
+  [0x28, 0x3e, 2],
+  [0x3f, 0x42, 1],
+  [0x45, 0xc4, 0],
+]
+const OPERAND_COUNTS = Array.from(
+  { length: 256 },
+  (_, code) => OPERANDS.find(([first, last]) => code >= first && code <= last)?.[2],
+)
+
+/**
+ * Returns the module with a counter.
+ *
+ * @param host - index of an imported function that has no parameters and returns an integer above zero.
+ * @throws the module has an instruction that is not known here, such as one that copies much memory at once.
+ */
+export function metered(module: Uint8Array, host: number): Uint8Array {
+  const reader = new Reader(module)
+  const parts = [reader.bytes(HEADER_BYTES)]
+  let counter = 0
+  while (!reader.isAtEnd) {
+    const id = reader.byte()
+    const section = new Reader(reader.bytes(reader.integer()))
+    let body = section.rest()
+    if (id === GLOBAL_SECTION) {
+      counter = section.integer()
+      const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
+      body = Buffer.concat([Uint8Array.from(leb128(counter + 1)), section.rest(), global])
+    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counter, host))
+    parts.push(Uint8Array.of(id, ...leb128(body.length)), body)
+  }
+  return Buffer.concat(parts)
+}
+
+/** Returns the code of `if (--counter === 0) counter = host()`. */
+function countDown(counter: number, host: number): Uint8Array {
+  const get = [GLOBAL_GET, ...leb128(counter)]
+  const set = [GLOBAL_SET, ...leb128(counter)]
+  const decrement = [...get, I32_CONST, 1, I32_SUB, ...set]
+  return Uint8Array.from([...decrement, ...get, I32_EQZ, IF, NO_RESULT, CALL, ...leb128(host), ...set, END])
+}
+
+function meteredFunctions(section: Reader, counting: Uint8Array): Uint8Array {
+  const count = section.integer()
+  const parts: Uint8Array[] = [Uint8Array.from(leb128(count))]
+  for (let i = 0; i < count; i++) {
+    const body = meteredFunction(section.bytes(section.integer()), counting)
+    parts.push(Uint8Array.from(leb128(body.length)), body)
+  }
+  return Buffer.concat(parts)
+}
+
+function meteredFunction(body: Uint8Array, counting: Uint8Array): Uint8Array {
+  const reader = new Reader(body)
+  // Each group of local variables has a count and a type.
+  reader.skipIntegers(2 * reader.integer())
+  const parts = [body.subarray(0, reader.at), counting]
+  let copied = reader.at
+  while (!reader.isAtEnd) {
+    if (skipInstruction(reader) !== LOOP) continue
+    parts.push(body.subarray(copied, reader.at), counting)
+    copied = reader.at
+  }
+  return Buffer.concat([...parts, body.subarray(copied)])
+}
+
+/** @returns the code of the instruction. */
+function skipInstruction(reader: Reader): number {
+  const code = reader.byte()
+  const operands = OPERAND_COUNTS[code]
+  if (operands !== undefined) reader.skipIntegers(operands)
+  else if (code === BR_TABLE) reader.skipIntegers(reader.integer() + 1)
+  else if (code === F32_CONST) reader.bytes(4)
+  else if (code === F64_CONST) reader.bytes(8)
+  else throw new Error(`the instruction 0x${code.toString(16)} of WebAssembly cannot be metered`)
+  return code
+}
+
+class Reader {
+  at = 0
+  readonly #bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes
+  }
+
+  get isAtEnd(): boolean {
+    return this.at >= this.#bytes.length
+  }
+
+  byte(): number {
+    return this.#bytes[this.at++] ?? 0
+  }
+
+  bytes(count: number): Uint8Array {
+    this.at += count
+    return this.#bytes.subarray(this.at - count, this.at)
+  }
+
+  /** Shows the bytes that have not been read, and stays where it is. */
+  rest(): Uint8Array {
+    return this.#bytes.subarray(this.at)
+  }
+
+  integer(): number {
+    const byte = this.byte()
+    return byte < 128 ? byte : byte - 128 + 128 * this.integer()
+  }
+
+  skipIntegers(count: number): void {
+    for (let left = count; left > 0; ) if (this.byte() < 128) left--
+  }
+}
+
+/** Writes a number as WebAssembly does: seven bits in each byte, the lowest first. */
+export function leb128(number: number): number[] {
+  return number < 128 ? [number] : [(number & 127) | 128, ...leb128(number >>> 7)]
+}

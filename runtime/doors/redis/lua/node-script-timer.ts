@@ -1,0 +1,26 @@
+import { type Context, createContext, Script } from 'node:vm'
+import type { ScriptTimer } from './script-timer.ts'
+import { threadTimeMs } from './thread-time.ts'
+
+/** The real timer of scripts. */
+export const nodeScriptTimer: ScriptTimer = { nowMs: () => performance.now(), cpuMs: threadTimeMs, runFor }
+
+const CALL = new Script('work()')
+let context: Context | undefined
+
+/** Node.js starts a thread for each timeout, which takes about 70 microseconds. */
+function runFor(ms: number, work: () => number): number | null {
+  context ??= createContext()
+  context['work'] = work
+  try {
+    return CALL.runInContext(context, { timeout: Math.ceil(ms), displayErrors: false })
+  } catch (error) {
+    if ((error as { code?: unknown } | null)?.code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
+    // Node.js changes a setting of its allocator while it makes a buffer, and restores it in a `finally`
+    // block. Making another buffer restores it, too.
+    Buffer.allocUnsafeSlow(128)
+    return null
+  } finally {
+    context['work'] = null
+  }
+}

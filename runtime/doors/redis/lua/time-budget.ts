@@ -1,0 +1,63 @@
+import { ProgramStopped } from '../reply-error.ts'
+import type { ScriptTimer } from './script-timer.ts'
+
+/** The interpreter has stopped a script, which has used up its time or its memory. */
+export class ScriptStopped extends ProgramStopped {}
+
+/** A script was interrupted because the machine gave it little CPU time. Another run may succeed. */
+export class ScriptStarved extends ScriptStopped {}
+
+/** CPU time for all scripts of one request together, with their commands. Other clients wait meanwhile. */
+const SCRIPT_MS_MAX = 70
+/** The CPU time is read this often. Most scripts end before it is read for the first time. */
+const MS_BETWEEN_READINGS = 2
+const TOO_LONG = `ERR the script has run for more than ${SCRIPT_MS_MAX} ms and was stopped; it has changed nothing`
+
+/** The time that the scripts of one request have left. It counts CPU time, so a busy machine stops none. */
+export class TimeBudget {
+  readonly #timer: ScriptTimer
+  readonly #onUsed: (ms: number) => void
+  #usedMs = 0
+  /** The CPU time at the latest reading; null before the first. */
+  #cpuMs: number | null = null
+  /** When the next reading is due; null until the first check. */
+  #readsAtMs: number | null = null
+
+  /** @param onUsed - is told of the time as it is used. What it throws ends the script. */
+  constructor(timer: ScriptTimer, onUsed: (ms: number) => void = () => {}) {
+    this.#timer = timer
+    this.#onUsed = onUsed
+  }
+
+  /** @throws {ScriptStopped} no time is left. */
+  check(): void {
+    const nowMs = this.#timer.nowMs()
+    this.#readsAtMs ??= nowMs + MS_BETWEEN_READINGS
+    if (nowMs < this.#readsAtMs && this.#usedMs <= SCRIPT_MS_MAX) return
+    this.#readsAtMs = nowMs + MS_BETWEEN_READINGS
+    this.#read()
+  }
+
+  /**
+   * Runs work that never calls `check`, and interrupts it when the time is up. The interruption can come
+   * between any two statements, so the work must change nothing that outlives the interpreter.
+   *
+   * @throws {ScriptStopped} it was interrupted.
+   */
+  interruptible(work: () => number): number {
+    this.#read()
+    const result = this.#timer.runFor(SCRIPT_MS_MAX + 1 - this.#usedMs, work)
+    if (result !== null) return result
+    this.#read()
+    throw new (this.#usedMs < SCRIPT_MS_MAX / 2 ? ScriptStarved : ScriptStopped)(TOO_LONG)
+  }
+
+  #read(): void {
+    const cpuMs = this.#timer.cpuMs()
+    const ms = cpuMs - (this.#cpuMs ?? cpuMs)
+    this.#cpuMs = cpuMs
+    this.#usedMs += ms
+    if (this.#usedMs > SCRIPT_MS_MAX) throw new ScriptStopped(TOO_LONG)
+    this.#onUsed(ms)
+  }
+}
