@@ -3,7 +3,7 @@ import type { Collection } from './collection.ts'
 import { int64, toFloat } from './numbers.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
-import { downwards, inOrder, type Scored } from './sorted-set.ts'
+import { downwards, hasScoreAbove, inOrder, type Scored } from './sorted-set.ts'
 
 export type RangeType = 'rank' | 'score' | 'name'
 
@@ -56,12 +56,21 @@ export function* within(zset: Collection, range: Range): Generator<Scored, void>
   }
 }
 
+/**
+ * Yields members whose names are in the range. If scores differ, names have no order, and Redis leaves the
+ * result open. Then this finds what Redis finds in a small set, except for members outside the range.
+ */
 function* byName(zset: Collection, { min, max }: Range & { type: 'name' }) {
-  const least = inOrder(zset).next().value
-  if (min.at === null || !least) return
-  for (const member of inOrder(zset, { score: least.score, name: min.at })) {
-    if (max.at !== null && (max.isOpen ? member.name >= max.at : member.name > max.at)) return
-    if (!min.isOpen || member.name !== min.at) yield member
+  const [first] = inOrder(zset)
+  if (min.at === null || first === undefined) return
+  const least = min.at
+  const isBelow = ({ name }: Scored) => (min.isOpen ? name <= least : name < least)
+  const isAbove = ({ name }: Scored) => max.at !== null && (max.isOpen ? name >= max.at : name > max.at)
+  const [last] = hasScoreAbove(zset, first.score) ? downwards(zset) : []
+  if (isAbove(first) || (last !== undefined && isBelow(last))) return
+  for (const member of inOrder(zset, { score: first.score, name: least })) {
+    if (isAbove(member)) return
+    if (!isBelow(member)) yield member
   }
 }
 

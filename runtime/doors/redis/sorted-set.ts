@@ -81,6 +81,11 @@ export function* inOrder(
     yield { name: id.slice(SCORE_BYTES), score: scoreIn(id) }
 }
 
+export function hasScoreAbove(zset: Collection, score: number): boolean {
+  const [above] = zset.parts(ORDER, placeText(placeIn(scoreText(score)) + 1n))
+  return above !== undefined
+}
+
 /** Members that are searched for at a time. */
 const PAGE = 15
 
