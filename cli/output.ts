@@ -22,13 +22,15 @@ export function endOnBrokenPipe(): void {
 /** Writes lines in few, large writes, and waits for slow readers. */
 export class Lines {
   readonly #stream: Writable
+  readonly #encoding: BufferEncoding
   #buffer: string[] = []
   #length = 0
   #flush: NodeJS.Immediate | null = null
   #error: Error | null = null
 
-  constructor(stream: Writable = process.stdout) {
+  constructor(stream: Writable = process.stdout, encoding: BufferEncoding = 'utf8') {
     this.#stream = stream
+    this.#encoding = encoding
     if (stream !== process.stdout) {
       stream.on('error', (error) => {
         this.#error = error
@@ -37,10 +39,15 @@ export class Lines {
   }
 
   /** Adds a line. Await it in a loop, because it waits for a slow reader. */
-  async line(text: string): Promise<void> {
+  line(text: string): Promise<void> {
+    return this.write(`${text}\n`)
+  }
+
+  /** Adds a text that has its own line ends. */
+  async write(text: string): Promise<void> {
     if (this.#error !== null) throw this.#error
-    this.#buffer.push(text, '\n')
-    this.#length += text.length + 1
+    this.#buffer.push(text)
+    this.#length += text.length
     if (this.#length >= BUFFERED_MAX) await this.flush()
     else this.#flush ??= setImmediate(() => this.#write())
   }
@@ -57,7 +64,7 @@ export class Lines {
     const text = this.#buffer.join('')
     this.#buffer = []
     this.#length = 0
-    return this.#stream.write(text)
+    return this.#stream.write(text, this.#encoding)
   }
 }
 

@@ -360,6 +360,11 @@ export class Client {
     return scanMembers(this.#commandsOn(key), type, options)
   }
 
+  /** Lets the command line send commands of Redis on one key. Applications get this class only as a type. */
+  static commandsOn(client: Client, key: Bytes): KeyCommands {
+    return client.#commandsOn(key)
+  }
+
   #commandsOn(key: Bytes): KeyCommands {
     const own = toKey(key)
     return new KeyCommands(own, (requests, options) =>

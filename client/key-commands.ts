@@ -39,7 +39,7 @@ export class KeyCommands {
   ): Promise<unknown> {
     const requests = commands.map((command) => this.#requestOf(command))
     const replies = await this.#run(requests, { writes: true, ...options })
-    return this.#valueIn(replies.at(-1), refusal)
+    return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
   }
 
   #requestOf([command, ...args]: KeyCommand): readonly Bytes[] {

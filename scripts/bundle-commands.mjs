@@ -20,7 +20,7 @@ for (const [name, ending] of Object.entries(ENDINGS))
     cwd: join(import.meta.dirname, '..'),
     input: `cli/${name}.ts`,
     platform: 'node',
-    external: ['nats', 'cli-table3', 'ioredis', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
+    external: ['nats', 'cli-table3', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
     treeshake: { moduleSideEffects: 'no-external' },
     transform: { define: ending === 'cjs' ? { 'import.meta.resolve': 'require.resolve' } : {} },
     plugins: [

@@ -1,6 +1,7 @@
+import type { Client } from '../../client/index.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import { decodeItems } from '../../runtime/backup/format.ts'
-import { Importer, type Store } from '../records/importer.ts'
+import { Importer, storeOver } from '../records/importer.ts'
 import type { Progress } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'
 import { readBackup } from './backup-file.ts'
@@ -21,11 +22,11 @@ interface Restored {
  */
 export async function restoreBackup(
   path: string,
-  store: Store,
+  client: Client,
   options: { readonly outstandingMax: number; readonly progress?: Progress },
 ): Promise<Restored> {
   const { outstandingMax, progress } = options
-  const importer = new Importer(store, { outstandingMax, unit: 'record' })
+  const importer = new Importer(storeOver(client), { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
   const put = async (made: readonly ImportRecord[]) => {
     for (const record of made) await importer.put(++records, record)

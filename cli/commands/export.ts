@@ -1,77 +1,119 @@
 import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
+import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { flag, required } from '../option-kinds.ts'
+import { flag, textOr } from '../option-kinds.ts'
 import { prefixOption } from '../options.ts'
-import { Lines, note } from '../output.ts'
+import { exitAfter, interrupted, Lines, note } from '../output.ts'
 import { Progress } from '../records/progress.ts'
-import { recordLine } from '../records/record.ts'
+import { type ImportRecord, recordLine } from '../records/record.ts'
+import { RESP_FAILURE, RespCommands } from '../records/resp.ts'
 import { recordsOf } from '../records/store-records.ts'
 import { storeOptions, withStore } from '../store.ts'
 
 export const exportCommand = command({
-  command: 'export <file>',
-  describe: 'Write all keys and values as JSON lines, for import, or into a Redis',
-  positionals: { file: required('File to write, - for standard output, or redis://host:port') },
+  command: 'export [file]',
+  describe: 'Write all keys and values as JSON lines, for import, or as commands for a Redis',
+  positionals: { file: textOr('-', 'File to write, or - for standard output') },
   options: {
     ...prefixOption,
+    format: {
+      choices: ['json', 'resp'] as const,
+      default: 'json' as const,
+      requiresArg: true,
+      describe: 'JSON lines, or commands for `redis-cli --pipe`',
+    },
     overwrite: flag('Replace the file if there is one'),
     ...storeOptions,
   },
   examples: {
     '$0 export all.ndjson': 'everything',
     '$0 export - --prefix user: | gzip > users.ndjson.gz': 'a part, compressed',
-    '$0 export redis://other:6379': 'into a Redis, or a Redis Cluster',
+    '$0 export --format resp | redis-cli -h new --pipe': 'into a Redis',
   },
   epilogue: [
     'Strong reads, page by page, in the order of the keys. Each page of a chain is a snapshot, the whole is not: what is written',
     'meanwhile may be in it or not. Whatever was acknowledged before the export began, and not changed since, is in it.',
+    'With --format resp, the keys that begin with redis-db-1/ go to database 1, and so on. Each replaces the key of its name.',
   ].join(' '),
   handler: async (args) => {
-    if (!/^rediss?:/.test(args.file)) return withStore(args, (client) => exportAll(client, args))
-    const { exportToRedis } = await import('../move/to-redis.ts')
-    return withStore(args, (client) => exportToRedis(client, { url: args.file, prefix: args.prefix }))
+    const { file, prefix } = args
+    if (/^(redis|valkey)s?:\/\//.test(file))
+      throw new UsageError(
+        'export does not connect to a Redis. Use: catenary export --format resp | redis-cli -h HOST --pipe',
+      )
+    const format = args.format === 'resp' ? respFormat() : JSON_FORMAT
+    const open = () => (file === '-' ? null : openTarget(file, args.overwrite))
+    let isConnected = false
+    try {
+      await withStore(args, async (client) => {
+        isConnected = true
+        await exportAll(client, { file, prefix, format, target: await open() })
+      })
+    } finally {
+      // The reader of the pipe must not take an empty output for an empty store.
+      if (!isConnected && file === '-') process.stdout.write(format.failure)
+    }
   },
 })
 
-async function exportAll(
-  client: Client,
-  {
-    file,
-    prefix,
-    overwrite,
-  }: { readonly file: string; readonly prefix: string; readonly overwrite: boolean },
-): Promise<void> {
-  const target = file === '-' ? null : await openTarget(file, overwrite)
-  const lines = new Lines(target ?? process.stdout)
+interface Format {
+  readonly encoding: BufferEncoding
+  textOf(record: ImportRecord): string
+  /** The end of an output that is incomplete. */
+  readonly failure: string
+}
+
+const JSON_FORMAT: Format = { encoding: 'utf8', textOf: (record) => `${recordLine(record)}\n`, failure: '' }
+
+function respFormat(): Format {
+  const commands = new RespCommands()
+  return { encoding: 'latin1', textOf: (record) => commands.of(record), failure: RESP_FAILURE }
+}
+
+interface Run {
+  readonly file: string
+  readonly prefix: string
+  readonly format: Format
+  /** The open file; null: standard output. */
+  readonly target: WriteStream | null
+}
+
+async function exportAll(client: Client, { file, prefix, format, target }: Run): Promise<void> {
+  const lines = new Lines(target ?? process.stdout, format.encoding)
   const progress = new Progress('exporting', null)
-  const onSignal = () => {
-    note(`\n${file === '-' ? 'the output' : file} is incomplete: interrupted after ${progress.count} records`)
-    process.exit(130)
+  const close = async (last: string) => {
+    await lines.write(last)
+    await lines.flush()
+    if (target !== null) await finished(target.end())
+    else await new Promise((resolve) => process.stdout.write('', resolve))
   }
-  process.once('SIGINT', onSignal)
-  try {
+  const incomplete = () =>
+    `${target === null ? 'the output' : file} is incomplete: it ends after ${progress.count} records`
+  let isInterrupted = false
+  const copy = async () => {
     for await (const item of client.scan({ prefix })) {
-      for await (const record of recordsOf(client, item)) await lines.line(recordLine(record))
+      for await (const record of recordsOf(client, item)) {
+        if (isInterrupted) return
+        await lines.write(format.textOf(record))
+      }
       progress.addRecords(1)
     }
-    await lines.flush()
-    if (target !== null) {
-      target.end()
-      await finished(target)
+  }
+  try {
+    const signal = await Promise.race([copy(), interrupted()])
+    isInterrupted = signal !== undefined
+    await close(isInterrupted ? format.failure : '')
+    if (signal !== undefined) {
+      note(`\n${incomplete()}`)
+      exitAfter(signal)
     }
   } catch (error) {
-    const where = target === null ? 'the output' : file
-    throw new Error(
-      `${(error as Error).message}\n${where} is incomplete: it ends after ${progress.count} records`,
-      {
-        cause: error,
-      },
-    )
+    await close(format.failure).catch(() => {}) // the output itself may be what has failed
+    throw new Error(`${(error as Error).message}\n${incomplete()}`, { cause: error })
   } finally {
     progress.stop()
-    process.off('SIGINT', onSignal)
   }
   note(`exported ${progress.summary}`)
 }

@@ -1,14 +1,15 @@
-import { createReadStream, fstatSync, openSync } from 'node:fs'
-import type { Readable } from 'node:stream'
 import type { Client } from '../../client/index.ts'
-import { toWhole } from '../arguments.ts'
+import { DATABASES } from '../../runtime/doors/redis/databases.ts'
+import { HEADER_BYTES, isRdb } from '../../runtime/doors/redis/rdb/items.ts'
+import { toWhole, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { isRdb } from '../move/rdb-file.ts'
-import type { Source } from '../move/source.ts'
-import { flag, required, textOr } from '../option-kinds.ts'
+import { checkRdb, importRdb } from '../move/from-rdb.ts'
+import { keepInFile } from '../move/rdb-file.ts'
+import { flag, required, text, textOr } from '../option-kinds.ts'
 import { outstandingOption } from '../options.ts'
 import { exitAfter, interrupted, note } from '../output.ts'
-import { Importer } from '../records/importer.ts'
+import { Importer, storeOver } from '../records/importer.ts'
+import { type Input, openInput } from '../records/input.ts'
 import { linesOf, type NumberedLine } from '../records/ndjson.ts'
 import { Progress } from '../records/progress.ts'
 import { type ImportRecord, parseRecord, RECORD_BYTES_MAX } from '../records/record.ts'
@@ -16,24 +17,20 @@ import { storeOptions, withStore } from '../store.ts'
 
 export const importCommand = command({
   command: 'import <file>',
-  describe: 'Store what a file of JSON lines, a Redis or an etcd holds',
-  positionals: {
-    file: required('File to read, - for standard input, redis://host:port or etcd://host:port'),
-  },
+  describe: 'Store what a file of JSON lines, or an RDB file of Redis or Valkey holds',
+  positionals: { file: required('File to read, or - for standard input') },
   options: {
     ...outstandingOption,
-    'skip-bad': flag('Report wrong lines, and go on'),
+    'skip-bad': flag('Report wrong lines, or keys of an RDB file that have no place here, and do not fail'),
     'from-line': textOr('1', 'Begin with this line, or key of an RDB file'),
-    db: textOr('0', 'For an RDB file: the database to import'),
-    follow: flag('Copy changes, too, until Ctrl-C; for redis:// and etcd://'),
+    db: text('For an RDB file: import only this database. Default: all, each into the one of its number'),
+    follow: { type: 'boolean', hidden: true },
     ...storeOptions,
   },
   examples: {
     '$0 import users.ndjson': 'with a progress bar on a terminal',
     '$0 export - --servers old:7001 | $0 import - --servers new:7001': 'from one cluster to another',
     '$0 import users.ndjson --from-line 50000': 'go on where an import was interrupted',
-    '$0 import redis://old:6379 --follow': 'move from a Redis, or a Redis Cluster, while it is in use',
-    '$0 import etcd://old:2379': 'all keys of etcd; those with a lease keep what is left of it',
     '$0 import dump.rdb': 'what Redis has saved, or `redis-cli --rdb dump.rdb` has fetched',
   },
   epilogue: [
@@ -42,40 +39,45 @@ export const importCommand = command({
     'Each line is acknowledged by its whole chain; of lines with the same key the last one wins.',
     'When it ends early, it says from which line on to go on. To import lines again does no harm: it stores the same values again',
     '(at least once), over whatever was written meanwhile.',
+    'An RDB file is checked as a whole before anything is stored. Keys that have no place here are named, and the exit status is 1.',
   ].join(' '),
   handler: async (args) => {
     const outstandingMax = toWhole(args.outstanding, '--outstanding', 1)
-    const open = await openerOf(args.file)
-    if (open !== null) {
-      const { importFrom } = await import('../move/from-source.ts')
-      const options = { outstandingMax, follow: args.follow }
-      return withStore(args, async (client) => importFrom(client, await open(args.file), options))
-    }
     const fromLine = toWhole(args['from-line'], '--from-line', 1)
-    if (isRdb(args.file)) {
-      const { importRdb } = await import('../move/from-rdb.ts')
-      const database = toWhole(args.db, '--db', 0)
-      const run = { file: args.file, database, fromKey: fromLine, outstandingMax }
-      return withStore(args, (client) => importRdb(client, run))
-    }
-    const source = openInput(args.file)
+    const database = args.db === undefined ? null : toDatabase(args.db)
+    refuseLiveImport(args)
+    const source = await openInput(args.file, HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
-    await withStore(args, (client) => importAll(client, run))
+    try {
+      if (isRdb(source.first)) {
+        const { name } = source
+        const fd = source.file?.fd ?? (await keepInFile(source.chunks))
+        // The check may take minutes, in which a client would not answer its servers. So it connects later.
+        const records = checkRdb({ fd, name }, { database, fromKey: fromLine })
+        await withStore(args, (client) => importRdb(client, records, { name, ...run }))
+      } else if (database === null) await withStore(args, (client) => importAll(client, run))
+      else throw new UsageError(`--db is for RDB files, and ${source.name} is not one`)
+    } finally {
+      source.close()
+    }
   },
 })
 
-/** Finds the store that a URL means; null: it is the name of a file. */
-async function openerOf(url: string): Promise<((url: string) => Promise<Source>) | null> {
-  if (/^rediss?:/.test(url)) return (await import('../move/redis-source.ts')).RedisSource.open
-  if (/^etcds?:/.test(url)) return (await import('../move/etcd-source.ts')).EtcdSource.open
-  return null
+function toDatabase(given: string): number {
+  const database = toWhole(given, '--db', 0)
+  if (database < DATABASES) return database
+  throw new UsageError(`--db ${database}: this store has only the databases 0 to ${DATABASES - 1}`)
 }
 
-interface Input {
-  readonly name: string
-  readonly stream: Readable
-  /** Size of the input; null if it is unknown. */
-  readonly bytes: number | null
+/** @throws {UsageError} the command line asks for a copy of a running store. */
+function refuseLiveImport({ file, follow }: { file: string; follow: boolean | undefined }): void {
+  if (/^etcds?:\/\//.test(file))
+    throw new UsageError('import does not connect to etcd. Write its keys as JSON lines, and import those')
+  if (follow !== undefined || /^(redis|valkey)s?:\/\//.test(file))
+    throw new UsageError(
+      'import does not connect to a Redis, and does not follow changes. ' +
+        'Use: redis-cli -h HOST --rdb dump.rdb && catenary import dump.rdb',
+    )
 }
 
 interface Run {
@@ -85,22 +87,14 @@ interface Run {
   readonly skipBad: boolean
 }
 
-function openInput(file: string): Input {
-  if (file === '-') return { name: 'standard input', stream: process.stdin, bytes: null }
-  const fd = openSync(file, 'r')
-  const stat = fstatSync(fd)
-  if (stat.isDirectory()) throw new Error(`${file} is a directory; name a file of JSON lines`)
-  return { name: file, stream: createReadStream(file, { fd }), bytes: stat.isFile() ? stat.size : null }
-}
-
 async function importAll(client: Client, run: Run): Promise<void> {
   const { source, outstandingMax } = run
-  const progress = new Progress('importing', source.bytes)
-  const importer = new Importer(client, { outstandingMax })
+  const progress = new Progress('importing', source.file?.bytes ?? null)
+  const importer = new Importer(storeOver(client), { outstandingMax })
   let signal: NodeJS.Signals | null = null
   interrupted().then((received) => {
     signal = received
-    source.stream.destroy()
+    source.close()
   })
   let problem: string | null = null
   let bad = 0
@@ -130,7 +124,7 @@ async function importLines(
   progress: Progress,
 ): Promise<number> {
   let bad = 0
-  for await (const line of linesOf(source.stream, RECORD_BYTES_MAX, (count) => progress.addBytes(count))) {
+  for await (const line of linesOf(source.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))) {
     importer.reach(line.number)
     if (importer.error !== null) break
     const record = line.number < fromLine ? null : recordOf(line)

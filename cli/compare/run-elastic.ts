@@ -6,6 +6,7 @@ import { elasticSection, withElasticSection } from '../../compare/elastic/sectio
 import { describeMachine } from '../../compare/machine.ts'
 import { missingUnless, versionText } from '../../compare/systems/installed.ts'
 import { redisVersion } from '../../compare/systems/redis.ts'
+import { loadIoredis } from '../../runtime/processes/optional-package.ts'
 import { interrupted, note, say } from '../output.ts'
 
 /** Prints the tables, and writes them into COMPARISON.md in `out`. The rest of that page stays as it is. */
@@ -14,6 +15,7 @@ export async function runElastic(options: {
   readonly out: string
   readonly data: string
 }): Promise<void> {
+  await loadIoredis() // fails before anything is measured
   const size = options.quick ? { keys: 20_000, calmMs: 500 } : { keys: 100_000, calmMs: 2000 }
   for (const folder of [options.out, options.data]) mkdirSync(folder, { recursive: true })
   const root = mkdtempSync(resolve(options.data, 'elastic-'))

@@ -1,70 +1,90 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
+import { RdbError } from '../../runtime/doors/redis/rdb/rdb-error.ts'
 import { exitAfter, interrupted, note } from '../output.ts'
-import { Importer } from '../records/importer.ts'
+import { Importer, storeOver } from '../records/importer.ts'
 import { Progress } from '../records/progress.ts'
-import { complainOf, listed } from './left-out.ts'
-import { checkRdb, RdbFile } from './rdb-file.ts'
-import { RdbRecords } from './rdb-records.ts'
+import { type Fate, RdbRecords, type Selection } from './rdb-records.ts'
 
 interface Options {
-  readonly file: string
-  /** The database of Redis whose keys are stored. */
-  readonly database: number
-  /** Number of the first key to store. */
-  readonly fromKey: number
+  /** The name of the input, for messages. */
+  readonly name: string
   readonly outstandingMax: number
+  /** Whether the import succeeds even though it leaves something out. */
+  readonly skipBad: boolean
 }
 
 /** Keys after which signals are heard, even if nothing has to be stored. */
-const KEYS_PER_TURN = 1000
+const KEYS_PER_PAUSE = 1000
+
+const FATES: readonly (readonly [Fate, string])[] = [
+  ['stored', 'to store'],
+  ['expired', 'expired'],
+  ['refused', 'without a place here'],
+  ['unwanted', 'not asked for'],
+]
+
+/** Checks a whole RDB file, and says what will become of its keys. @throws the file cannot be imported. */
+export function checkRdb({ fd, name }: { fd: number; name: string }, selection: Selection): RdbRecords {
+  let records: RdbRecords
+  try {
+    records = new RdbRecords(fd, selection)
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error
+    throw new Error(`${name} cannot be imported, and nothing was stored: ${error.message}`, { cause: error })
+  }
+  for (const [database, counts] of records.counts) {
+    const shown = FATES.filter(([fate]) => counts[fate] > 0).map(([fate, text]) => `${counts[fate]} ${text}`)
+    note(`keys of database ${database}: ${shown.join(', ')}`)
+  }
+  return records
+}
 
 /**
- * Stores what an RDB file holds, and says what has no place in this store.
+ * Stores what a checked file holds, and names everything that has no place in this store.
  *
- * @throws if the file is damaged, a key could not be stored, or some keys have no place here.
+ * @throws if a key could not be stored, or something was left out.
  */
-export async function importRdb(client: Client, options: Options): Promise<void> {
-  const { file: name, database, outstandingMax } = options
-  await checkRdb(name)
-  const file = new RdbFile(name)
-  const records = new RdbRecords(file, database)
-  const importer = new Importer(client, { outstandingMax, unit: 'key' })
+export async function importRdb(client: Client, records: RdbRecords, options: Options): Promise<void> {
+  const { name, outstandingMax, skipBad } = options
+  const file = records.open()
+  const importer = new Importer(storeOver(client), { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
   void interrupted().then((received) => {
     signal = received
   })
   const progress = new Progress('importing', file.left)
   let left = file.left
+  let leftOutCount = 0
   let problem: string | null = null
   try {
-    for (const { number, record } of records.all(options.fromKey)) {
+    for (const { number, record, leftOut } of records.steps(file)) {
       importer.reach(number)
       if (signal !== null || importer.error !== null) break
-      if (record !== null) await importer.put(number, record)
-      else if (number % KEYS_PER_TURN === 0) await setImmediate()
+      if (leftOut !== undefined) {
+        note(`catenary: left out ${leftOut}`)
+        leftOutCount++
+      } else if (record !== undefined) await importer.put(number, record)
+      else if (number % KEYS_PER_PAUSE === 0) await setImmediate()
       progress.addBytes(left - file.left)
       left = file.left
       progress.records(importer.stored)
     }
   } catch (error) {
-    problem = (error as Error).message
+    problem = `the file has changed since it was checked, or cannot be read: ${(error as Error).message}`
   }
   await importer.drain()
-  file.close()
   progress.records(importer.stored)
   progress.stop()
-  note(`imported ${progress.summary}`)
-  problem = importer.error?.message ?? problem
-  if (problem === null && signal === null) {
-    for (const [other, count] of records.elsewhere)
-      note(`database ${other} has ${count} keys; --db ${other} imports them`)
-    return complainOf(records.leftOut)
-  }
-  if (records.leftOut.length > 0) note(listed(records.leftOut))
+  note(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
+  if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
   const { storedBelow } = importer
-  const goOn = `All keys before number ${storedBelow} are stored; go on with --from-line ${storedBelow}`
-  if (problem !== null) throw new Error(`${name}: ${problem}\n${goOn}`)
-  note(goOn)
-  if (signal !== null) exitAfter(signal)
+  const goOn = `All keys before number ${storedBelow} are done; go on with --from-line ${storedBelow}`
+  if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${goOn}`)
+  if (signal !== null) {
+    note(goOn)
+    exitAfter(signal)
+  }
+  if (leftOutCount > 0 && !skipBad)
+    throw new Error('everything else is stored, but what is named above has no place here')
 }

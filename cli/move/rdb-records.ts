@@ -1,74 +1,120 @@
-import { partsOf } from '../../protocol/collections.ts'
-import { asKey, NO_SEQ } from '../../protocol/ids.ts'
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import type { ByteSource } from '../../runtime/doors/redis/rdb/bytes.ts'
+/**
+ * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
+ * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
+ */
 import { itemsOfRdb, type RdbKey } from '../../runtime/doors/redis/rdb/items.ts'
+import type { RdbMember } from '../../runtime/doors/redis/rdb/value-reader.ts'
 import { quoted } from '../bytes.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord } from '../records/record.ts'
-import { refusalOf } from './left-out.ts'
+import { RdbFile } from './rdb-file.ts'
+import { keyInStore, refusalOfKey, refusalOfMember } from './rdb-limits.ts'
 
-/** Bytes between the key and the name of a member, at most, where the store keeps the member. */
-const PLACE_BYTES_MAX = 9
-
-interface NumberedRecord {
-  /** Counts the keys of all databases from 1. A large collection has several records with one number. */
-  readonly number: number
-  /** Null: nothing of this key has to be stored. */
-  readonly record: ImportRecord | null
+/** The keys of a file that are wanted. */
+export interface Selection {
+  /** The only database that is wanted; null: all of them. */
+  readonly database: number | null
+  /** Number of the first key that is wanted. The keys of all databases are counted from 1. */
+  readonly fromKey: number
 }
 
-/** Turns one database of an RDB file into records, and notes what is none. */
-export class RdbRecords {
-  readonly #source: ByteSource
-  readonly #database: number
-  /** The keys that have no place in this store, each with the reason. */
-  readonly leftOut: string[] = []
-  /** The number of keys in each other database. */
-  readonly elsewhere = new Map<number, number>()
+/** What becomes of a key. A key is `unwanted` if it is not in the selection. */
+export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
 
-  constructor(source: ByteSource, database: number) {
-    this.#source = source
-    this.#database = database
+/** A piece of the file. A large collection has several steps with one number. */
+interface Step {
+  /** Number of the key. */
+  readonly number: number
+  readonly record?: ImportRecord
+  /** Names what has no place in this store, and says why. */
+  readonly leftOut?: string
+}
+
+export class RdbRecords {
+  readonly #fd: number
+  readonly #selection: Selection
+  /** Both passes must find the same keys expired. */
+  readonly #nowMs = Date.now()
+  /** The reasons against collections, by the numbers of their keys. Only their members show these. */
+  readonly #refusedCollections = new Map<number, string>()
+  /** The number of keys with each fate, by database. */
+  readonly counts = new Map<number, Record<Fate, number>>()
+
+  /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */
+  constructor(fd: number, selection: Selection) {
+    this.#fd = fd
+    this.#selection = selection
+    let number = 0
+    for (const item of itemsOfRdb(this.open())) {
+      if (item.type !== 'key') continue
+      const counts = this.counts.get(item.database) ?? { stored: 0, expired: 0, refused: 0, unwanted: 0 }
+      counts[this.#check(item, ++number)]++
+      this.counts.set(item.database, counts)
+    }
   }
 
-  /** @param fromKey - number of the first key that has records. */
-  *all(fromKey: number): Generator<NumberedRecord, void> {
+  open(): RdbFile {
+    return new RdbFile(this.#fd)
+  }
+
+  /** Reads the file again. It yields at least one step for each key. */
+  *steps(file: RdbFile): Generator<Step, void> {
     let number = 0
-    for (const item of itemsOfRdb(this.#source)) {
-      if (item.type === 'functions') {
-        this.leftOut.push('a library of functions: this store has none')
+    for (const item of itemsOfRdb(file)) {
+      if (item.type === 'other') {
+        yield { number: number + 1, leftOut: item.what }
         continue
       }
-      yield { number: ++number, record: null }
-      const { database, expiresAt } = item
-      if (database !== this.#database) this.elsewhere.set(database, (this.elsewhere.get(database) ?? 0) + 1)
-      else if (number >= fromKey && (expiresAt === null || expiresAt > Date.now()))
-        for (const record of this.#recordsOf(item)) yield { number, record }
+      yield { number: ++number }
+      if (this.#whyNotNeeded(item, number) !== null) continue
+      const refusal = refusalOfKey(item) ?? this.#refusedCollections.get(number)
+      if (refusal === undefined) for (const record of this.#recordsOf(item)) yield { number, record }
+      else yield { number, leftOut: `${quoted(item.key)} of database ${item.database}: ${refusal}` }
     }
   }
 
-  *#recordsOf({ key, expiresAt, value }: RdbKey): Generator<ImportRecord, void> {
-    const reason = refusalOf(key.length, value.type === 'string' ? value.value.length : 0)
-    if (reason !== null) this.#leaveOut(key, reason)
-    else if (value.type === 'unsupported') this.#leaveOut(key, value.reason)
-    else if (value.type === 'string') yield { key, value: value.value, expiresAt }
-    else {
-      const batch = new MemberBatch({ key, type: value.type, expiresAt })
-      const partBytes = partsOf(asKey(key.toString('latin1')), NO_SEQ).length + PLACE_BYTES_MAX
-      let tooLong = 0
-      for (const [name, bytes] of value.members) {
-        if (partBytes + name.length > KEY_BYTES_MAX || bytes.length > VALUE_BYTES_MAX) tooLong++
-        else yield* present(batch.add(name, bytes))
-      }
-      yield* present(batch.end())
-      if (tooLong > 0) this.#leaveOut(key, `${tooLong} of its members are too long; the others are stored`)
-    }
+  #whyNotNeeded({ database, expiresAt }: RdbKey, number: number): 'unwanted' | 'expired' | null {
+    const { database: wanted, fromKey } = this.#selection
+    if (number < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
+    return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #leaveOut(key: Buffer, reason: string): void {
-    this.leftOut.push(`${quoted(key)}: ${reason}`)
+  #check(item: RdbKey, number: number): Fate {
+    const fate = this.#whyNotNeeded(item, number) ?? (refusalOfKey(item) === null ? null : 'refused')
+    const { value } = item
+    if (fate !== null || !('members' in value)) return fate ?? 'stored'
+    const key = keyInStore(item)
+    let refusal: string | null = null
+    let count = 0
+    // To leave this loop early would close the reader of the members in the middle of them.
+    for (const member of liveMembers(value.members, this.#nowMs)) {
+      refusal ??= refusalOfMember(key, value.type, member)
+      count++
+    }
+    if (refusal === null) return count === 0 ? 'expired' : 'stored'
+    this.#refusedCollections.set(number, refusal)
+    return 'refused'
+  }
+
+  *#recordsOf(item: RdbKey): Generator<ImportRecord, void> {
+    const { expiresAt, value } = item
+    const key = Buffer.from(keyInStore(item), 'latin1')
+    if (value.type === 'string') yield { key, value: value.value, expiresAt }
+    if (!('members' in value)) return
+    const batch = new MemberBatch({ key, type: value.type, expiresAt })
+    for (const [name, bytes] of liveMembers(value.members, this.#nowMs)) {
+      const full = batch.add(name, bytes)
+      if (full !== null) yield full
+    }
+    const rest = batch.end()
+    if (rest !== null) yield rest
   }
 }
 
-const present = <T>(item: T | null): T[] => (item === null ? [] : [item])
+/** Leaves out the fields of a hash that have expired. */
+function* liveMembers(members: Iterable<RdbMember>, nowMs: number): Generator<RdbMember, void> {
+  for (const member of members) {
+    const [, , expiresAt] = member
+    if (expiresAt === undefined || expiresAt > nowMs) yield member
+  }
+}

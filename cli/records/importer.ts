@@ -1,10 +1,10 @@
 /** Puts many records at a time, and always knows up to which line all are stored. */
-import type { Client } from '../../client/index.ts'
+import { Client } from '../../client/client.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { quoted } from '../bytes.ts'
-import { addition } from './additions.ts'
+import { commandsOf } from './commands.ts'
 import type { ImportRecord, MembersRecord } from './record.ts'
 
 interface ImportLimits {
@@ -17,7 +17,18 @@ interface ImportLimits {
 }
 
 /** The part of a client that an importer uses. */
-export type Store = Pick<Client, 'put' | 'transaction' | 'chainOf' | 'hash' | 'expire' | 'script'>
+export interface Store extends Pick<Client, 'put' | 'transaction' | 'chainOf'> {
+  /** Stores the members of a record and their time of expiry, in one step. */
+  putMembers(record: MembersRecord): Promise<unknown>
+}
+
+/** Members are stored without a script, because not every kind of replication runs scripts. */
+export const storeOver = (client: Client): Store => ({
+  put: (key, value, options) => client.put(key, value, options),
+  transaction: (transaction) => client.transaction(transaction),
+  chainOf: (key) => client.chainOf(key),
+  putMembers: (record) => Client.commandsOn(client, record.key).write(commandsOf(record), {}),
+})
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 
@@ -28,6 +39,8 @@ const GROUPED_BYTES_MAX = KEY_BYTES_MAX
 
 interface Taken {
   readonly line: number
+  /** The line with the first record of its collection; otherwise its own. */
+  readonly firstLine: number
   readonly record: ImportRecord
   /** The key as a string. */
   readonly name: string
@@ -41,6 +54,8 @@ export class Importer {
   readonly #keys = new ShortLivedMap<string, number>()
   /** Records that have not been sent yet, by chain. A record that is sent alone has no chain here. */
   readonly #growing = new Map<string | null, Taken[]>()
+  /** The latest record that replaces its key. Records with more members may follow it. */
+  #begun = { name: '', line: 0 }
   #bytes = 0
   #next = 1
   /** Those who wait until there is room for their record. */
@@ -60,7 +75,7 @@ export class Importer {
     return this.#error
   }
 
-  /** Every line before this one is stored or was left out. */
+  /** Every line before this one is stored or was left out, and an import may go on with this one. */
   get storedBelow(): number {
     const [first = this.#next] = this.#keys.values()
     return Math.min(first, this.#failedLine ?? first)
@@ -81,7 +96,9 @@ export class Importer {
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
     const chain = isSmall ? this.#client.chainOf(record.key) : null
     const group = this.#growing.get(chain) ?? this.#newGroup(chain)
-    group.push({ line, record, name, bytes })
+    const goesOn = 'more' in record && record.more && this.#begun.name === name
+    if (!goesOn) this.#begun = { name, line }
+    group.push({ line, firstLine: this.#begun.line, record, name, bytes })
     this.#keys.set(name, line)
     this.#bytes += bytes
     this.#next = line + 1
@@ -145,7 +162,7 @@ export class Importer {
     const { record } = taken
     const { key, expiresAt } = record
     try {
-      if ('members' in record) await this.#storeMembers(record)
+      if ('members' in record) await this.#client.putMembers(record)
       else await this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt })
       this.stored++
     } catch (error) {
@@ -153,36 +170,15 @@ export class Importer {
     }
   }
 
-  #fail({ line, record }: Taken, cause: unknown): void {
+  #fail({ line, firstLine, record }: Taken, cause: unknown): void {
     const { unit = 'line' } = this.#limits
-    this.#failedLine = Math.min(line, this.#failedLine ?? line)
+    // The failed write may have happened. To repeat it alone would add its items to a list twice.
+    this.#failedLine = Math.min(firstLine, this.#failedLine ?? firstLine)
     this.#error ??= new Error(`${unit} ${line}, key ${quoted(record.key)}: ${(cause as Error).message}`, {
       cause,
     })
   }
-
-  async #storeMembers({ key, type, members, more, expiresAt }: MembersRecord): Promise<void> {
-    const hash = this.#client.hash(key)
-    if (type !== 'hash') await this.#addMembers(key, { type, members, more })
-    else if (!more) await hash.replace(members)
-    else if (members.length > 0) await hash.set(members)
-    if (expiresAt !== null) await this.#client.expire(key, { at: expiresAt })
-  }
-
-  /** Adds members of a type for which the client has no calls. */
-  async #addMembers(
-    key: Buffer,
-    { type, members, more }: Pick<MembersRecord, 'type' | 'members' | 'more'>,
-  ): Promise<void> {
-    if (members.length === 0) return
-    await this.#client.script(more ? ADD : `redis.call('DEL', KEYS[1]) ${ADD}`, {
-      keys: [key],
-      args: addition({ type, members }),
-    })
-  }
 }
-
-const ADD = 'redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))'
 
 function bytesOf(record: ImportRecord): number {
   if ('value' in record) return record.key.length + record.value.length

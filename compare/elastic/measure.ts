@@ -148,8 +148,8 @@ async function withNative<Result>(
   return work(client).finally(() => client.close())
 }
 
-function withIoredis<Result>(port: number, work: (store: Store) => Promise<Result>): Promise<Result> {
-  const redis = openIoredis(port)
+async function withIoredis<Result>(port: number, work: (store: Store) => Promise<Result>): Promise<Result> {
+  const redis = await openIoredis(port)
   return work({ get: (key) => redis.get(key), put: (key, value) => redis.set(key, value) }).finally(() =>
     redis.disconnect(),
   )

@@ -1,9 +1,10 @@
 /** A Redis Cluster in which one master has all slots, and the others wait for their share. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { Cluster } from 'ioredis'
+import type { Cluster } from 'ioredis'
 import { asKey } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import { loadIoredis } from '../../runtime/processes/optional-package.ts'
 import { untilFollowed } from '../losses/redis-cluster.ts'
 import { serverPath } from '../systems/peer-process.ts'
 import { type PeerMember, startMembers } from '../systems/peer-system.ts'
@@ -61,8 +62,10 @@ export async function startRedisShards(directory: string, durability: 'durable' 
 }
 
 /** Its errors are not shown, because operations that fail are counted. */
-export const openIoredis = (port: number): Cluster =>
-  new Cluster([{ host: HOST, port }]).on('error', () => {})
+export async function openIoredis(port: number): Promise<Cluster> {
+  const { Cluster } = await loadIoredis()
+  return new Cluster([{ host: HOST, port }]).on('error', () => {})
+}
 
 /**
  * Writes by SET, and then waits until the master's replicas have the write. WAIT holds its connection up, so
@@ -72,7 +75,7 @@ export const openIoredis = (port: number): Cluster =>
 export function waitingWriters(port: number) {
   const idle: Cluster[] = []
   const put = async (key: string, value: string) => {
-    const client = idle.pop() ?? openIoredis(port)
+    const client = idle.pop() ?? (await openIoredis(port))
     try {
       await client.set(key, value)
       const address = client.slots[slotOf(asKey(key))]?.[0]

@@ -1,8 +1,6 @@
 /** Client libraries as applications use them: with their default options. */
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { connect } from '../../client/index.ts'
+import { loadPackage } from '../../runtime/processes/optional-package.ts'
 
 export interface Witness {
   /** Adds the mark to what the key holds, or writes it where the store cannot add. */
@@ -30,16 +28,7 @@ const split = (endpoint: string) => {
   return { host, port: Number(port) }
 }
 
-/** A package of this program, or one that is installed where the command is run. */
-async function load(name: string): Promise<Loaded> {
-  for (const from of [import.meta.url, join(process.cwd(), 'package.json')])
-    try {
-      return (await import(pathToFileURL(createRequire(from).resolve(name)).href)) as Loaded
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error
-    }
-  throw new Error(`${name} is not installed: npm install --no-save ${name}`)
-}
+const load = loadPackage<Loaded>
 
 /** These packages are no dependencies, so their types are not there either. */
 // biome-ignore lint/suspicious/noExplicitAny: what other packages export.

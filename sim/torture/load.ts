@@ -5,6 +5,7 @@ import type { Engine } from '../../client/engine.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import { missingPackage } from '../../runtime/processes/optional-package.ts'
 import type { HistoryRecorder } from '../client/history.ts'
 import { KeyGroups } from '../client/key-groups.ts'
 import { Workload, type WorkloadClient } from '../client/workload.ts'
@@ -47,7 +48,7 @@ export class Load {
 
   /**
    * Half of the clients have sessions, the others have none. One pinned reader for each server joins them,
-   * and two clients of Redis.
+   * and two clients of Redis if ioredis is installed.
    */
   static async start(cluster: LocalCluster, options: LoadOptions): Promise<Load> {
     const load = new Load(cluster, options)
@@ -59,8 +60,8 @@ export class Load {
         reader.start()
       }
       for (const workload of load.#workloads) workload.start()
-      for (const name of ['ioredis-1', 'ioredis-2'])
-        load.#witnesses.push(new RedisWitness(cluster, name, load.#optionsOf(name)))
+      for (const name of missingPackage('ioredis') === null ? ['ioredis-1', 'ioredis-2'] : [])
+        load.#witnesses.push(await RedisWitness.start(cluster, name, load.#optionsOf(name)))
       return load
     } catch (error) {
       await load.close()

@@ -3,8 +3,9 @@
  * theirs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster } from 'ioredis'
+import type { Cluster } from 'ioredis'
 import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import { loadIoredis } from '../../runtime/processes/optional-package.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 
 const PATIENCE_MS = 3000
@@ -17,20 +18,30 @@ export class RedisWitness {
   readonly #ended: Promise<void>
   #stopped = false
 
-  /** Begins to work at once. */
-  constructor(cluster: LocalCluster, name: string, options: PinnedReaderOptions) {
-    this.#name = name
-    this.#options = options
+  /** Starts a witness, which begins to work at once. @throws ioredis is not installed. */
+  static async start(
+    cluster: LocalCluster,
+    name: string,
+    options: PinnedReaderOptions,
+  ): Promise<RedisWitness> {
+    const { Cluster } = await loadIoredis()
     const doors = cluster.servers.map((server) => ({
       host: cluster.host(server.name),
       port: cluster.redisPort(server.name),
     }))
     // It follows redirections. It must not repeat a write that got no answer, because that could count twice.
-    this.#redis = new Cluster(doors, {
+    const redis = new Cluster(doors, {
       ...{ scaleReads: 'all', slotsRefreshInterval: 1000, enableOfflineQueue: false },
       ...{ retryDelayOnFailover: 0, retryDelayOnClusterDown: 0 },
       redisOptions: { autoResendUnfulfilledCommands: false },
     })
+    return new RedisWitness(redis, name, options)
+  }
+
+  private constructor(redis: Cluster, name: string, options: PinnedReaderOptions) {
+    this.#name = name
+    this.#options = options
+    this.#redis = redis
     this.#redis.on('error', () => {}) // the operations fail, too
     this.#ended = this.#work()
   }

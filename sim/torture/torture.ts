@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, layOutCluster } from '../../runtime/processes/local-cluster.ts'
 import { LocalOperator } from '../../runtime/processes/local-operator.ts'
+import { missingPackage } from '../../runtime/processes/optional-package.ts'
 import type { Verdict } from '../checker/verdict.ts'
 import { HistoryRecorder } from '../client/history.ts'
 import { Rng } from '../kernel/rng.ts'
@@ -101,6 +102,8 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
     process.on('exit', remove) // this runs after the disks' own handler has unmounted them
     talk.signal.throwIfAborted()
     const faults = allowedFaults(options, ground, talk)
+    const missing = missingPackage('ioredis')
+    if (missing !== null) talk.say(`without clients of Redis: ${missing}`)
     return await onGround(options, { directory, ground, faults }, talk)
   } finally {
     await ground?.close()

@@ -1,131 +1,246 @@
-/** `catenary import dump.rdb`: what Redis has saved comes into the store. */
+/** `catenary import dump.rdb` and `catenary export --format resp`: the ways from Redis, and back. */
+import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { Crc64 } from '../../runtime/doors/redis/rdb/crc64.ts'
+import { splitLine } from '../../runtime/doors/redis/request-reader.ts'
+import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
-import { startCatenary } from './run-catenary.ts'
+import { stateAt } from './redis-state.ts'
+import { type Ended, MAIN, startCatenary } from './run-catenary.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-rdb-'))
 const file = join(directory, 'dump.rdb')
-const MEMBERS = Array.from({ length: 2500 }, (_, i) => `member ${i}`)
+const MEMBERS = Array.from({ length: 2100 }, (_, i) => `member ${i}`)
+/** A file of the folder `rdb`. Its script says how real servers have written them. */
+const fixture = (name: string) => join(import.meta.dirname, 'rdb', name)
 
 let real: RealRedis
 let solo: SoloServer
 let redis: Redis
-let door: Redis
+let ours: Redis
 
 beforeAll(async () => {
   real = await startRealRedis({ cluster: false })
-  solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
+  const native = { cluster: 'catenary', onProtocolError: () => {} }
+  solo = await startSoloServer({ native, chains: 2, proxies: true })
   redis = new Redis(real.port)
-  door = new Redis(solo.door.port)
-  await fill()
-  await redis.save()
-  writeFileSync(file, await saved())
+  ours = new Redis(solo.door.port)
+  await redis.config('SET', 'repl-diskless-sync-delay', '0')
 })
 
-/** The file that Redis has written last. */
-async function saved(): Promise<Buffer> {
-  const [, where = ''] = (await redis.config('GET', 'dir')) as string[]
-  return readFileSync(join(where, 'dump.rdb'))
-}
+beforeEach(async () => {
+  for (const client of [redis, ours]) await client.flushall()
+})
 
 afterAll(async () => {
   redis?.disconnect()
-  door?.disconnect()
+  ours?.disconnect()
   await real?.stop()
   await solo?.close()
   rmSync(directory, { recursive: true, force: true })
 })
 
-async function fill(): Promise<void> {
-  await redis.set('string', 'abc'.repeat(100))
-  await redis.set('bytes', Buffer.from([0xff, 0]))
-  await redis.set('expires', 'x', 'PXAT', 4_000_000_000_123)
+const env = () => ({ CATENARY_SERVERS: `127.0.0.1:${solo.server.address?.port}` })
+const start = (...args: string[]) => startCatenary(['import', ...args], { env: env() })
+const run = (...args: string[]) => start(...args).ended
+const runOn = (input: Buffer, ...args: string[]) =>
+  startCatenary(['import', '-', ...args], { env: env(), input }).ended
+
+/** Runs lines of the shell, in which `catenary` is the built program. */
+function shell(script: string): Promise<Ended> {
+  const lines = `catenary() { '${process.execPath}' '${MAIN}' "$@"; }\n${script}`
+  return new Promise((resolve) => {
+    const options = { cwd: directory, env: { PATH: process.env['PATH'], ...env() } }
+    const child = execFile('bash', ['-c', lines], options, (_, stdout, stderr) =>
+      resolve({ status: child.exitCode, stdout, stderr }),
+    )
+  })
+}
+
+/** Runs the first block of commands under a heading of docs/REDIS.md, against the real Redis. */
+function recipe(heading: string): Promise<Ended> {
+  const page = readFileSync(new URL('../../docs/REDIS.md', import.meta.url), 'utf8')
+  const [, block = 'false'] = /```sh\n(.*?)```/s.exec(page.split(`\n## ${heading}\n`)[1] ?? '') ?? []
+  return shell(block.replaceAll(/-h (old|new) -p 6379/g, `-p ${real.port}`))
+}
+
+/** Sends the commands from which all fixtures were made, and more of them. */
+async function fill(port: number, more: readonly string[] = []): Promise<void> {
+  const wire = await RedisWire.open(port)
+  for (const line of [...more, ...readFileSync(fixture('common.txt'), 'latin1').trim().split('\n')]) {
+    wire.send(encodeRequest(splitLine(line) ?? []))
+    expect(await wire.reply(), line).not.toMatch(/^-/)
+  }
+  wire.close()
+}
+
+/** Lets the real Redis write a file. */
+async function saved(): Promise<Buffer> {
+  await redis.save()
+  const [, where = ''] = (await redis.config('GET', 'dir')) as string[]
+  return readFileSync(join(where, 'dump.rdb'))
+}
+
+const leftOutIn = ({ stderr }: Ended): string[] =>
+  Array.from(stderr.matchAll(/^catenary: left out (.*)$/gm), ([, what = '']) => what).sort()
+
+test('the recipes of the docs move every type, database and time of expiry from Redis, and back', async () => {
+  await fill(real.port)
   await redis.hset('hash', ...MEMBERS.flatMap((name) => [name, name]))
   await redis.rpush('list', ...MEMBERS)
   await redis.sadd('set', ...MEMBERS)
-  await redis.sadd('numbers', 1, 2, 70_000)
-  await redis.zadd('zset', 1.5, 'a', '-inf', 'b')
-  await redis.hset('wide', 'short', '1', 'long'.repeat(2000), '2')
-  await redis.xadd('stream', '*', 'a', 'b')
-  await redis.function('LOAD', "#!lua name=mine\nredis.register_function('f', function() end)")
-  await redis.select(3)
-  await redis.mset('string', 'of database 3', 'other', 'x')
-  await redis.select(0)
-}
-
-const start = (...args: string[]) =>
-  startCatenary(['import', ...args], { env: { CATENARY_SERVERS: `127.0.0.1:${solo.server.address?.port}` } })
-const run = (...args: string[]) => start(...args).ended
-
-test('all types and times to live come over, and what has no place is named', async () => {
-  const ended = await run(file)
-  expect(ended.status).toBe(1)
-  expect(ended.stderr).toContain('database 3 has 2 keys; --db 3 imports them')
-  expect(ended.stderr).toContain('"stream": this store has no streams')
-  expect(ended.stderr).toContain('"wide": 1 of its members are too long; the others are stored')
-  expect(ended.stderr).toContain('a library of functions')
-  for (const client of [redis, door]) {
-    expect(await client.get('string')).toBe('abc'.repeat(100))
-    expect(await client.getBuffer('bytes')).toEqual(Buffer.from([0xff, 0]))
-    expect(await client.call('PEXPIRETIME', 'expires')).toBe(4_000_000_000_123)
-    expect(await client.hgetall('hash')).toEqual(Object.fromEntries(MEMBERS.map((name) => [name, name])))
-    expect(await client.lrange('list', 0, -1)).toEqual(MEMBERS)
-    expect((await client.smembers('set')).sort()).toEqual([...MEMBERS].sort())
-    expect((await client.smembers('numbers')).sort()).toEqual(['1', '2', '70000'])
-    expect(await client.zrange('zset', '0', '-1', 'WITHSCORES')).toEqual(['b', '-inf', 'a', '1.5'])
-    expect(await client.hget('wide', 'short')).toBe('1')
+  await redis.zadd('zset', ...MEMBERS.flatMap((name, i) => [i / 7, name]))
+  await redis.pexpireat('list', 4_000_000_000_789)
+  const state = await stateAt(real.port)
+  /** Makes keys of the same names with other types and times, and one key of another name. */
+  const occupy = async (target: Redis) => {
+    await target.set('hash', 'old', 'EX', 1000)
+    await target.rpush('list', 'old')
+    await target.sadd('string', 'old')
+    await target.expire('string', 1000)
+    await target.set('other', 'stays')
   }
-  expect(await door.dbsize()).toBe((await redis.dbsize()) - 1)
+  const expected = { ...state, '0 other': { type: 'string', expiresAt: -1, contents: ['stays'] } }
+
+  await occupy(ours)
+  expect(await recipe('Moving from Redis')).toMatchObject({ status: 0 })
+  expect(await stateAt(solo.door.port)).toEqual(expected)
+
+  await redis.flushall()
+  await ours.del('other')
+  await occupy(redis)
+  expect(await recipe('Moving to Redis')).toMatchObject({ status: 0 })
+  expect(await stateAt(real.port)).toEqual(expected)
 })
 
-test('another database, and the end of a file', async () => {
-  await door.flushall()
-  // Functions belong to no database, so they are named again.
-  const ended = await run(file, '--db', '3')
-  expect(ended.stderr).toContain('a library of functions')
-  expect(ended.stderr).not.toContain('stream')
-  expect(await door.get('string')).toBe('of database 3')
-  expect(await door.dbsize()).toBe(2)
-  await door.flushall()
-  const keys = (await redis.dbsize()) + 2
-  await run(file, '--db', '3', '--from-line', `${keys}`)
-  expect(await door.dbsize()).toBe(1)
-})
+describe('import', () => {
+  const LEFT_OUT = [
+    '"beyond" of database 16: this store has only the databases 0 to 15',
+    '"large-expiring" of database 0: fields of a hash cannot expire in this store',
+    '"redis-db-1/string" of database 0: this store gives such names to the keys of database 1',
+    '"small-expiring" of database 0: fields of a hash cannot expire in this store',
+    '"stream" of database 0: this store has no streams',
+    'a library of functions: this store has none',
+  ]
+  const VECTORS = '"vectors" of database 0: its type belongs to a module of Redis'
+  const ARRAYS = ['array', 'inserted-array'].map((key) => `"${key}" of database 0: this store has no arrays`)
 
-test('of a damaged file, nothing is stored', async () => {
-  await door.flushall()
-  const bytes = readFileSync(file)
-  const damaged = join(directory, 'damaged.rdb')
-  const withoutChecksum = Buffer.concat([bytes.subarray(0, -200), Buffer.alloc(8)])
-  for (const wrong of [bytes.subarray(0, -100), withoutChecksum, bytes.with(300, (bytes[300] ?? 0) ^ 1)]) {
-    writeFileSync(damaged, wrong)
-    const ended = await run(damaged)
+  test.each([
+    ['redis-8.6', [VECTORS]],
+    ['redis-8.8', [VECTORS, ...ARRAYS]],
+    ['valkey-9.1', []],
+  ])('stores a file of %s, and names all that has no place here', async (name, more) => {
+    await fill(real.port, [
+      'HSET small-persisted a 1',
+      'HSET large-persisted a 1 b 2 c 3 d 4 e 5',
+      'HSET small-expired a 1',
+      'HSET large-expired a 1 c 3 d 4 e 5',
+      'RPUSH plain-nodes a b c d e "an item in a node of its own" f',
+    ])
+    const ended = await run(fixture(`${name}.rdb`))
+    expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...more].sort())
+    expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} without a place`)
     expect(ended.status).toBe(1)
-    expect(ended.stderr).toContain('cut off')
-    expect(await door.dbsize()).toBe(0)
-  }
+    expect(await stateAt(solo.door.port)).toEqual(await stateAt(real.port))
+  })
+
+  test.each(['redis-8.8', 'valkey-9.1'])(
+    'reads a member of a cluster of %s from standard input',
+    async (name) => {
+      expect(await runOn(readFileSync(fixture(`${name}-cluster.rdb`)))).toMatchObject({ status: 0 })
+      expect([await ours.get('a'), await ours.get('b')]).toEqual(['1', '2'])
+    },
+  )
+
+  test('reads what redis-cli writes into a pipe', async () => {
+    await redis.set('a', '1')
+    expect(await shell(`redis-cli -p ${real.port} --rdb - | catenary import -`)).toMatchObject({ status: 0 })
+    expect(await ours.get('a')).toBe('1')
+  })
+
+  test('--db 1 fills database 1, and leaves database 0 alone', async () => {
+    await ours.set('string', 'stays')
+    const ended = await run(fixture('redis-8.8.rdb'), '--db', '1', '--skip-bad')
+    expect(ended).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('database 15: 1 not asked for'),
+    })
+    const state = await stateAt(solo.door.port)
+    expect(Object.keys(state).sort()).toEqual(['0 string', '1 ', '1 redis-db-2/list', '1 string'])
+    expect([state['0 string']?.contents, state['1 string']?.contents]).toEqual([['stays'], ['of database 1']])
+  })
+
+  test('stores each key that is just within a limit, and no part of one that is beyond it', async () => {
+    const text = (bytes: number, first = '') => first.padEnd(bytes, 'x')
+    for (const [name, more] of [
+      ['in', 0],
+      ['ex', 1],
+    ] as const) {
+      await redis.set(text(4096 + more, name), 'v')
+      await redis.set(`${name}0`, text(VALUE_BYTES_MAX + more))
+      await redis.hset(`${name}1`, 'short', 'v', text(4068 + more), 'v')
+      await redis.sadd(`${name}2`, 'short', text(4068 + more))
+      await redis.zadd(`${name}3`, 1, 'short', 2, text(4064 + more))
+      await redis.rpush(text(4068 + more, `${name}4`), 'v')
+      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX - 30 + more), 'short')
+    }
+    await redis.set('', 'v')
+    await redis.set('\0catenary\0x', 'v')
+    await redis.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
+    await ours.rpush('in5', 'old')
+    const ended = await runOn(await saved())
+    expect(leftOutIn(ended)).toHaveLength(10)
+    expect(ended.stderr).toContain('everything else is stored')
+    const keys = (await ours.keys('*')).map((key) => key.slice(0, 3))
+    expect(keys.sort()).toEqual(['in0', 'in1', 'in2', 'in3', 'in4', 'in5', 'inx'])
+  })
+
+  test('stores nothing of a file whose last key is unknown, even though its checksum is right', async () => {
+    const bytes = readFileSync(fixture('redis-8.8.rdb'))
+    const body = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
+    const ended = await runOn(Buffer.concat([body, new Crc64().add(body).bytes]))
+    expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('nothing was stored: type 99') })
+    expect(await stateAt(solo.door.port)).toEqual({})
+  })
+
+  test('goes on where it was interrupted, also within a list', async () => {
+    const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
+    for (const list of lists) await redis.rpush(list, ...MEMBERS)
+    writeFileSync(file, await saved())
+    const running = start(file, '--outstanding', '1')
+    await vi.waitFor(async () => expect(await ours.dbsize()).toBeGreaterThan(3), { timeout: 60_000 })
+    running.interrupt()
+    const { status, stderr } = await running.ended
+    expect(status).toBe(130)
+    const [, next = ''] = /go on with --from-line (\d+)/.exec(stderr) ?? []
+    expect(Number(next)).toBeLessThanOrEqual(lists.length)
+    expect(await run(file, '--from-line', next)).toMatchObject({ status: 0 })
+    expect(await ours.dbsize()).toBe(lists.length)
+    for (const list of lists) expect(await ours.llen(list)).toBe(MEMBERS.length)
+  })
 })
 
-test('an interrupted import goes on where it ended, also within a list', async () => {
-  for (const client of [redis, door]) await client.flushall()
-  const lists = Array.from({ length: 60 }, (_, i) => `list ${i}`)
-  await redis.function('FLUSH')
-  for (const list of lists) await redis.rpush(list, ...MEMBERS)
-  await redis.save()
-  writeFileSync(file, await saved())
-  const running = start(file, '--outstanding', '1')
-  await vi.waitFor(async () => expect(await door.dbsize()).toBeGreaterThan(3), { timeout: 60_000 })
-  running.interrupt()
-  const { status, stderr } = await running.ended
-  expect(status).toBe(130)
-  const [, next = ''] = /go on with --from-line (\d+)/.exec(stderr) ?? []
-  expect(Number(next)).toBeLessThanOrEqual(lists.length)
-  expect(await run(file, '--from-line', next)).toMatchObject({ status: 0 })
-  expect(await door.dbsize()).toBe(lists.length)
-  for (const list of lists) expect(await door.llen(list)).toBe(MEMBERS.length)
+describe('export --format resp', () => {
+  test('makes redis-cli fail if the export has failed', async () => {
+    const ended = await shell(
+      `catenary export --format resp --servers 127.0.0.1:1 --timeout 50ms | redis-cli -p ${real.port} --pipe`,
+    )
+    expect(ended.stdout + ended.stderr).toContain('CATENARY-EXPORT-IS-INCOMPLETE')
+    expect(ended.status).toBe(1)
+  })
+
+  test('writes a file, for a part of the keys', async () => {
+    await ours.set('a', '1')
+    await ours.set('redis-db-2/\r\n', Buffer.from([0xff]))
+    const ended = await shell('catenary export part.resp --format resp --prefix redis-db-2/')
+    expect(ended.status).toBe(0)
+    expect(readFileSync(join(directory, 'part.resp'), 'latin1')).toBe(
+      '*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n*3\r\n$3\r\nSET\r\n$2\r\n\r\n\r\n$1\r\n\xff\r\n',
+    )
+  })
 })

@@ -101,9 +101,7 @@ describe('the importer', () => {
         }),
       chainOf: () => null,
       transaction: () => expect.fail('no keys share a chain'),
-      hash: () => expect.fail('there are no hashes'),
-      expire: () => expect.fail('nothing expires'),
-      script: () => expect.fail('there are no sorted sets'),
+      putMembers: () => expect.fail('there are no collections'),
     }
     get keys(): string[] {
       return this.waiting.map(({ key }) => key)
@@ -201,5 +199,21 @@ describe('the importer', () => {
     expect(importer.error?.message).toBe('line 2, key "b": no reply')
     await importer.put(4, record('d'))
     expect(store.keys).toEqual(['a', 'b', 'c'])
+  })
+
+  test('after a failure within a list, it goes on with the first line of the list', async () => {
+    const client: Store = {
+      ...new HeldStore().client,
+      putMembers: async ({ more }) => {
+        if (more) throw new StoreError('TIMEOUT', 'no answer')
+      },
+    }
+    const importer = new Importer(client, { outstandingMax: 10 })
+    const list = { key: Buffer.from('list'), type: 'list', members: [], expiresAt: null } as const
+    await importer.put(7, { ...list, more: false })
+    await importer.put(8, { ...list, more: true })
+    await importer.drain()
+    expect(importer.error?.message).toContain('line 8')
+    expect(importer.storedBelow).toBe(7)
   })
 })

@@ -7,7 +7,7 @@ export interface Ended {
   readonly stderr: string
 }
 
-const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
+export const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 
 interface RunOptions {
   readonly input?: string | Buffer

@@ -1,5 +1,6 @@
 /** DUMP and RESTORE between this door and Redis, in both directions. */
 import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -260,6 +261,26 @@ describe('payloads', () => {
     await redis.xadd('stream', '*', 'a', 'b')
     const restored = door.restore('stream', 0, await dumpOf(redis, 'stream'))
     await expect(restored).rejects.toThrow('ERR this store has no streams')
+  })
+
+  test.each(['redis-8.8', 'valkey-9.1'])('a hash of %s is restored unless a field expires', async (name) => {
+    const payload = (kind: string) =>
+      readFileSync(new URL(`../cli/rdb/${name}-${kind}.dump`, import.meta.url))
+    await door.restore(name, 0, payload('persisted'))
+    await expect(door.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
+      'ERR fields of a hash cannot expire in this store',
+    )
+    expect(await contentsOf(door, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
+  })
+
+  test('the version of a payload decides what its type means', async () => {
+    const body = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
+    await expect(door.restore('dialect', 0, sealed(body, 14))).rejects.toThrow('ERR Bad data format')
+    await expect(door.restore('dialect', 0, sealed(body, 81))).rejects.toThrow(
+      'version or checksum are wrong',
+    )
+    await door.restore('dialect', 0, sealed(body, 80))
+    expect(await contentsOf(door, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
   test('changed bytes never cost more than a bounded amount of memory', async () => {

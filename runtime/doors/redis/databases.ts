@@ -4,23 +4,29 @@
  * store. Database 0 holds all other keys.
  */
 import { asKey, type Key } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 
 export const DATABASES = 16
 const NAME = 'redis-db-'
-/** Follows the keys of all databases but 0 in the order of keys. */
-const BEHIND = asKey(`${NAME}:`)
 
 /** The prefix of all keys of a database. */
 export const areaOf = (database: number): Key => asKey(database === 0 ? '' : `${NAME}${database}/`)
 
-/** The range of keys that belong to the databases other than 0. */
-export const OTHERS = { prefix: asKey(NAME), behind: BEHIND }
+/** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
+export const OTHERS = { prefix: asKey(NAME) }
 
 /** Whether a key belongs to a database other than 0. */
-export const isOfOthers = (key: Key): boolean => key > OTHERS.prefix && key < BEHIND
+export const isOfOthers = (key: Key): boolean => key.startsWith(NAME) && inDatabase(key).database !== '0'
 
-/** The number of a key's database, and its name there. */
+/** Returns the greatest key in the database of a key, which must not be 0. A scan can go on after it. */
+export const endOfDatabase = (key: Key): Key =>
+  asKey(areaOf(Number(inDatabase(key).database)).padEnd(KEY_BYTES_MAX, '\xff'))
+
+/** The number of a key's database, and its name there. `redis-db-99/a` is a key of database 0. */
 export function inDatabase(key: Key): { readonly database: string; readonly name: string } {
-  const match = isOfOthers(key) ? /^redis-db-(\d+)\/(.*)$/s.exec(key) : null
-  return { database: match?.[1] ?? '0', name: match?.[2] ?? key }
+  const match = key.startsWith(NAME) ? /^redis-db-([1-9]\d?)\//.exec(key) : null
+  const [area = '', database = '0'] = match ?? []
+  return Number(database) < DATABASES
+    ? { database, name: key.slice(area.length) }
+    : { database: '0', name: key }
 }

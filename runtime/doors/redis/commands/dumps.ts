@@ -9,7 +9,7 @@ import { itemsBetween, push } from '../list.ts'
 import { int64, latin1, textOf } from '../numbers.ts'
 import { DumpWriter, readDump } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
-import type { RdbValue } from '../rdb/value-reader.ts'
+import { FIELDS_EXPIRE, type RdbValue } from '../rdb/value-reader.ts'
 import { ReplyError, ReplyTooLong, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { scoreOf, setScore } from '../sorted-set.ts'
@@ -99,7 +99,8 @@ function putValue(space: Space, key: Key, value: RdbValue | null): void {
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
   space.delete(key)
   const collection = openCollection(space, key, value.type)
-  for (const [name, bytes] of value.members) {
+  for (const [name, bytes, expiresAt] of value.members) {
+    if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELDS_EXPIRE}`)
     if (collection.size === MEMBERS_MAX)
       throw new ReplyError(`ERR more than ${MEMBERS_MAX} members cannot be restored at once`)
     const size = collection.size

@@ -4,7 +4,7 @@ import type { ReadCommand } from '../../../../protocol/commands.ts'
 import { asKey, type ChainId, type Key } from '../../../../protocol/ids.ts'
 import { slotOf } from '../../../../protocol/slots.ts'
 import { anchorIn, anchorOf, type Cursors, isOfChain, type ScanPlace } from '../cursors.ts'
-import { isOfOthers, OTHERS } from '../databases.ts'
+import { endOfDatabase, isOfOthers, OTHERS } from '../databases.ts'
 import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
 import { maySee, readableWithin } from '../permissions.ts'
@@ -59,8 +59,9 @@ async function ownPage(session: RedisSession, chain: ChainId, command: Scan): Pr
   const page = await anyPage(session, chain, command)
   if (!session.door.proxies || session.area !== '' || !page.keys.some(isOfOthers)) return page
   const keys = page.keys.filter((key) => !isOfOthers(key))
-  if (keys.length > 0 || !page.more) return { ...page, keys }
-  return ownPage(session, chain, { ...command, after: OTHERS.behind })
+  const last = page.keys.at(-1)
+  if (keys.length > 0 || !page.more || last === undefined) return { ...page, keys }
+  return ownPage(session, chain, { ...command, after: endOfDatabase(last) })
 }
 
 /**

@@ -76,6 +76,11 @@ export class RdbReader {
     throw new RdbError('there is no length where one is expected')
   }
 
+  /** Reads milliseconds since 1970. */
+  moment(): number {
+    return Number(this.take(8).readBigInt64LE())
+  }
+
   string(): Buffer {
     const first = this.byte()
     if (first >>> 6 !== OTHER_FORM) return this.take(this.#lengthFrom(first))

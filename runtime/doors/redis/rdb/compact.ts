@@ -23,6 +23,7 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
       length < 128 ? 1 : length < 16_383 ? 2 : length < 2_097_151 ? 3 : length < 268_435_455 ? 4 : 5,
     )
   }
+  if (!reader.done) throw new RdbError('a listpack ends too early')
 }
 
 /** Integers of listpacks, by the first byte: number of bytes. */
@@ -55,6 +56,7 @@ export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
     if (before === 0xfe) reader.take(4)
     yield ziplistEntry(reader)
   }
+  if (!reader.done) throw new RdbError('a ziplist ends too early')
 }
 
 /** Integers of ziplists, by the first byte: number of bytes. */
@@ -77,6 +79,7 @@ export function* intsetEntries(bytes: Buffer): Generator<Buffer, void> {
   const byteCount = reader.take(4).readUInt32LE()
   if (![2, 4, 8].includes(byteCount)) throw new RdbError('a set has integers of an unknown size')
   for (let left = reader.take(4).readUInt32LE(); left > 0; left--) yield signed(reader, byteCount)
+  if (!reader.done) throw new RdbError('a set of integers ends too early')
 }
 
 /** Yields the fields and values of a zipmap, the form of small hashes before Redis 2.6. */

@@ -4,6 +4,7 @@ import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { textOf, toInt64 } from '../numbers.ts'
 import { MemorySource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
+import { dialectOf } from './dialect.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
 /** The version of Redis 7.0. Later ones read it, too. */
@@ -12,24 +13,20 @@ const VERSION_BYTES = 2
 const CHECKSUM_BYTES = 8
 
 /**
- * Reads a payload of any version. Its members are read from it on the way.
+ * Reads a payload. Its members are read from it on the way.
  *
- * @returns null: it is not what DUMP has made, or was changed since.
+ * @returns null: it is not what DUMP has made, was changed since, or has an unknown version.
  * @throws {RdbError} the checksum is right, but the value is damaged or unknown.
  */
 export function readDump(payload: Buffer): RdbValue | null {
-  const reader = opened(payload)
-  return reader === null ? null : readValue(reader, reader.byte())
-}
-
-/** Checks a payload. @returns null: it is not what Redis has made, or was changed since. */
-function opened(payload: Buffer): RdbReader | null {
   const checksumAt = payload.length - CHECKSUM_BYTES
-  if (checksumAt < VERSION_BYTES) return null
+  const versionAt = checksumAt - VERSION_BYTES
+  const dialect = versionAt < 0 ? null : dialectOf(payload.readUInt16LE(versionAt))
+  if (dialect === null) return null
   const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
   if (!checksum.equals(payload.subarray(checksumAt))) return null
-  const source = new MemorySource(payload.subarray(0, checksumAt - VERSION_BYTES))
-  return new RdbReader(source, READ_BYTES_MAX)
+  const reader = new RdbReader(new MemorySource(payload.subarray(0, versionAt)), READ_BYTES_MAX)
+  return readValue(reader, reader.byte(), dialect)
 }
 
 /** Adds version and checksum. */

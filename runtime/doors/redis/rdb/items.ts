@@ -1,14 +1,24 @@
-/** Reads RDB files, which Redis writes with SAVE and BGSAVE, and `redis-cli --rdb` from afar. */
+/** Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and `redis-cli --rdb` from afar. */
 import { type ByteSource, RdbReader } from './bytes.ts'
+import { type Dialect, dialectOf, KNOWN_VERSIONS } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipModule } from './skipped.ts'
+import { skipMetadata, skipModule } from './skipped.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
-export const RDB_MAGIC = 'REDIS'
-const VERSION_DIGITS = 4
+/** Length of the beginning of a file, such as `REDIS0014` or `VALKEY080`. */
+export const HEADER_BYTES = 9
+const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/
+
+/** Whether these first bytes of a file are those of an RDB file. */
+export const isRdb = (first: Buffer): boolean =>
+  /^(REDIS|VALKEY)/.test(first.toString('latin1', 0, HEADER_BYTES))
 
 /** What stands in a file beside keys, by the byte that begins it. */
 const MARK = {
+  /** This mark of Redis 8.6 begins a key to which modules have attached data. */
+  metadata: 243,
+  /** Valkey 9 uses the same byte for slots that are moving to its server. */
+  slotImport: 243,
   slot: 244,
   functions: 245,
   moduleData: 247,
@@ -22,6 +32,18 @@ const MARK = {
   end: 255,
 } as const
 
+/** Files have a checksum from this version on. */
+const CHECKSUM_VERSION = 5
+const CHECKSUM_BYTES = 8
+/** Length of the mark that ends a transfer. `redis-cli --rdb` removes it from a file, but not from a pipe. */
+const TRANSFER_MARK_BYTES = 40
+
+/** The bytes of a file. */
+export interface RdbSource extends ByteSource {
+  /** Returns the CRC-64 of all bytes that have been taken. */
+  checksum(): Buffer
+}
+
 /** A key with its value. Members that the caller does not read are passed over. */
 export interface RdbKey {
   readonly type: 'key'
@@ -32,32 +54,64 @@ export interface RdbKey {
   readonly value: RdbValue
 }
 
-/** A key, or a library of functions. */
-type RdbItem = RdbKey | { readonly type: 'functions' }
+/** A key, or other data of the user, which has no place in this store. */
+type RdbItem = RdbKey | { readonly type: 'other'; readonly what: string }
 
-/** Yields what a file holds, in its order. @throws {RdbError} the file is damaged or of another kind. */
-export function* itemsOfRdb(source: ByteSource): Generator<RdbItem, void> {
+/**
+ * Yields what a file holds, in its order.
+ *
+ * @throws {RdbError} the file is damaged or of another kind. A wrong checksum only shows after the last item.
+ */
+export function* itemsOfRdb(source: RdbSource): Generator<RdbItem, void> {
   const reader = new RdbReader(source, Number.POSITIVE_INFINITY)
-  const head = reader.take(RDB_MAGIC.length + VERSION_DIGITS).toString('latin1')
-  if (!/^REDIS\d{4}$/.test(head)) throw new RdbError('this is no RDB file')
+  const { version, dialect } = readHeader(reader)
   let database = 0
   let expiresAt: number | null = null
   for (let mark = reader.byte(); mark !== MARK.end; mark = reader.byte()) {
     if (mark === MARK.database) database = reader.length()
-    else if (mark === MARK.expiryMs) expiresAt = Number(reader.take(8).readBigInt64LE())
+    else if (mark === MARK.expiryMs) expiresAt = reader.moment()
     else if (mark === MARK.expirySeconds) expiresAt = 1000 * reader.take(4).readInt32LE()
     else if (mark === MARK.functions) {
       reader.string()
-      yield { type: 'functions' }
-    } else if (!skipMark(reader, mark)) {
-      const key = reader.string()
-      const value = readValue(reader, mark)
+      yield { type: 'other', what: 'a library of functions: this store has none' }
+    } else if (mark === MARK.moduleData) {
+      skipModule(reader)
+      yield { type: 'other', what: 'the data of a module: this store has no modules' }
+    } else if (mark === MARK.slotImport && dialect === 'valkey')
+      throw new RdbError('it was saved while slots moved to its server, so keys are missing; save it again')
+    else if (!skipMark(reader, mark)) {
+      const { key, value } = readKey(reader, mark, dialect)
       yield { type: 'key', database, key, expiresAt, value }
-      if (value.type === 'unsupported') value.skip()
-      else if (value.type !== 'string') for (const _ of value.members);
+      skipRest(value)
       expiresAt = null
     }
   }
+  if (version >= CHECKSUM_VERSION) readChecksum(reader, source.checksum())
+  readEnd(source)
+}
+
+function readHeader(reader: RdbReader): { readonly version: number; readonly dialect: Dialect } {
+  const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(HEADER_BYTES).toString('latin1')) ?? []
+  if (header === undefined) throw new RdbError('this is no RDB file')
+  const version = Number(ofRedis ?? ofValkey)
+  const dialect = ofRedis === undefined ? 'valkey' : 'redis'
+  if (dialectOf(version) === dialect) return { version, dialect }
+  throw new RdbError(`its format ${header} is unknown; the known versions are ${KNOWN_VERSIONS}`)
+}
+
+function readKey(reader: RdbReader, mark: number, dialect: Dialect): Pick<RdbKey, 'key' | 'value'> {
+  const type = mark === MARK.metadata ? skipMetadata(reader) : mark
+  const key = reader.string()
+  const value = readValue(reader, type, dialect)
+  if (mark !== MARK.metadata) return { key, value }
+  const reason = 'a module of Redis has attached data to it'
+  return { key, value: { type: 'unsupported', reason, skip: () => skipRest(value) } }
+}
+
+/** Passes over the part of a value that has not been read. */
+function skipRest(value: RdbValue): void {
+  if (value.type === 'unsupported') value.skip()
+  else if (value.type !== 'string') for (const _ of value.members);
 }
 
 /** Passes over what says nothing about keys. @returns whether it was something of this kind. */
@@ -67,7 +121,21 @@ function skipMark(reader: RdbReader, mark: number): boolean {
   else if (mark === MARK.information) for (let i = 0; i < 2; i++) reader.string()
   else if (mark === MARK.sizes) for (let i = 0; i < 2; i++) reader.length()
   else if (mark === MARK.slot) for (let i = 0; i < 3; i++) reader.length()
-  else if (mark === MARK.moduleData) skipModule(reader)
   else return false
   return true
+}
+
+/** A server with `rdbchecksum no` writes zeros. Then only the structure shows that the file is whole. */
+function readChecksum(reader: RdbReader, computed: Buffer): void {
+  const stated = reader.take(CHECKSUM_BYTES)
+  if (stated.some((byte) => byte !== 0) && !stated.equals(computed))
+    throw new RdbError('its checksum is wrong')
+}
+
+/** An append-only file may begin like an RDB file. The later writes behind that part must not get lost. */
+function readEnd(source: ByteSource): void {
+  const { left } = source
+  if (left === 0) return
+  if (left === TRANSFER_MARK_BYTES && /^[0-9a-f]+$/.test(source.take(left).toString('latin1'))) return
+  throw new RdbError(`${left} bytes follow its end, as in an append-only file; let the server SAVE a file`)
 }

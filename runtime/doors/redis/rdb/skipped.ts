@@ -14,8 +14,10 @@ function lengths(reader: RdbReader, count: number): void {
 /** An id of an entry, and when something happened to it. */
 const [ID_BYTES, TIME_BYTES] = [16, 8]
 
-/** Passes over a stream. Its three versions are those of Redis 5, 7 and 7.2, which have added fields. */
-export function skipStream(reader: RdbReader, version: 1 | 2 | 3): void {
+/**
+ * Passes over a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields.
+ */
+export function skipStream(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void {
   each(reader, () => {
     reader.string()
     reader.string()
@@ -31,10 +33,50 @@ export function skipStream(reader: RdbReader, version: 1 | 2 | 3): void {
     })
     each(reader, () => {
       reader.string() // a consumer
-      reader.take(version === 3 ? 2 * TIME_BYTES : TIME_BYTES)
+      reader.take(version >= 3 ? 2 * TIME_BYTES : TIME_BYTES)
       each(reader, () => reader.take(ID_BYTES))
     })
+    if (version >= 5) each(reader, () => reader.take(ID_BYTES)) // entries that XNACK has given back
   })
+  if (version >= 4) skipProducers(reader)
+}
+
+/** Passes over the ids by which a stream recognises entries that a producer has sent twice. */
+function skipProducers(reader: RdbReader): void {
+  lengths(reader, 2) // for how long ids are kept, and how many
+  each(reader, () => {
+    reader.string() // a producer
+    each(reader, () => {
+      reader.string()
+      lengths(reader, 2)
+    })
+  })
+  lengths(reader, 2) // counts of all ids, and of the repeated ones
+}
+
+/** How the elements of an array are marked. */
+const ELEMENT = { string: 0, integer: 1, double: 2, shortString: 3 } as const
+
+/** Passes over an array of Redis 8.8. */
+export function skipArray(reader: RdbReader): void {
+  const count = reader.length()
+  if (reader.length() !== 0) reader.length() // where ARINSERT goes on
+  for (let left = count; left > 0; left--) {
+    reader.length() // the index
+    const kind = reader.length()
+    if (kind === ELEMENT.string || kind === ELEMENT.shortString) reader.string()
+    else if (kind === ELEMENT.integer || kind === ELEMENT.double) reader.take(8)
+    else throw new RdbError('an element of an array has an unknown form')
+  }
+}
+
+/** Passes over what modules have attached to a key. @returns the type of the key, which follows. */
+export function skipMetadata(reader: RdbReader): number {
+  each(reader, () => {
+    reader.take(4) // the kind of metadata
+    skipModuleValues(reader)
+  })
+  return reader.byte()
 }
 
 /** How values of modules are marked. */
@@ -42,6 +84,10 @@ const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
 
 export function skipModule(reader: RdbReader): void {
   reader.length() // the module
+  skipModuleValues(reader)
+}
+
+function skipModuleValues(reader: RdbReader): void {
   for (let kind = reader.length(); kind !== END; kind = reader.length()) {
     if (kind === INTEGER || kind === UNSIGNED) reader.length()
     else if (kind === FLOAT) reader.take(4)

@@ -1,18 +1,22 @@
-/** Reads values as DUMP and RDB files have them, up to version 12 of the format. */
+/** Reads values as DUMP and RDB files have them. */
 import type { CollectionType } from '../../../../protocol/collections.ts'
 import { toFloat } from '../numbers.ts'
 import { type RdbReader, textBytes } from './bytes.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact.ts'
+import type { Dialect } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipModule, skipStream } from './skipped.ts'
+import { skipArray, skipModule, skipStream } from './skipped.ts'
 
-/** The name of a member and what this store keeps under it. Members of sets have no value, items no name. */
-export type Pair = readonly [name: Buffer, value: Buffer]
+/**
+ * The name of a member and what this store keeps under it. Members of sets have no value, items no name. Only
+ * a field of a hash can have a time of expiry, in milliseconds since 1970.
+ */
+export type RdbMember = readonly [name: Buffer, value: Buffer, expiresAt?: number]
 
 export type RdbValue =
   | { readonly type: 'string'; readonly value: Buffer }
   /** The members are read on the way, and must all be read before the reader is used again. */
-  | { readonly type: CollectionType; readonly members: Iterable<Pair> }
+  | { readonly type: CollectionType; readonly members: Iterable<RdbMember> }
   /** Something that has no place in this store. `skip` passes over it, so that what follows can be read. */
   | { readonly type: 'unsupported'; readonly reason: string; skip(): void }
 
@@ -22,7 +26,7 @@ const NOTHING = Buffer.alloc(0)
 type ReadValue = (reader: RdbReader) => RdbValue
 
 const collection =
-  (type: CollectionType, members: (reader: RdbReader) => Iterable<Pair>): ReadValue =>
+  (type: CollectionType, members: (reader: RdbReader) => Iterable<RdbMember>): ReadValue =>
   (reader) => ({ type, members: members(reader) })
 
 const list = (items: (reader: RdbReader) => Iterable<Buffer>) =>
@@ -44,7 +48,7 @@ const zset = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
       yield [name, scoreBytes(toFloat(score.toString('latin1')))]
   })
 
-function* pairsOf(entries: Iterable<Buffer>): Generator<Pair, void> {
+function* pairsOf(entries: Iterable<Buffer>): Generator<RdbMember, void> {
   let name: Buffer | null = null
   for (const entry of entries) {
     if (name === null) name = entry
@@ -109,7 +113,7 @@ function* nodesOf(reader: RdbReader): Generator<readonly [form: number, bytes: B
   }
 }
 
-function* withBinaryScores(reader: RdbReader): Generator<Pair, void> {
+function* withBinaryScores(reader: RdbReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--)
     yield [reader.string(), scoreBytes(reader.take(8).readDoubleLE())]
 }
@@ -121,11 +125,48 @@ const SPECIAL_SCORES: Readonly<Record<number, number>> = {
   255: Number.NEGATIVE_INFINITY,
 }
 
-function* withScoresAsText(reader: RdbReader): Generator<Pair, void> {
+function* withScoresAsText(reader: RdbReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const name = reader.string()
     const length = reader.byte()
     yield [name, scoreBytes(SPECIAL_SCORES[length] ?? toFloat(reader.take(length).toString('latin1')))]
+  }
+}
+
+const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMember =>
+  expiresAt === null ? [name, value] : [name, value, expiresAt]
+
+/** Reads a large hash of Redis 7.4. The time of a field is counted from the earliest one, plus 1; 0: none. */
+function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
+  const earliest = reader.moment()
+  for (let left = reader.length(); left > 0; left--) {
+    const offset = reader.length()
+    yield fieldOf(reader.string(), reader.string(), offset === 0 ? null : earliest + offset - 1)
+  }
+}
+
+/** Reads a small hash of Redis 7.4: a listpack with name, value and time of each field; 0: none. */
+function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
+  reader.moment() // the earliest time
+  let field: Buffer[] = []
+  for (const entry of listpackEntries(reader.string())) {
+    const [name, value] = field
+    if (name === undefined || value === undefined) field.push(entry)
+    else {
+      const expiresAt = Number(entry.toString('latin1'))
+      if (!(expiresAt >= 0)) throw new RdbError('the time of a field is not a number')
+      yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
+      field = []
+    }
+  }
+  if (field.length > 0) throw new RdbError('a field has no time')
+}
+
+/** Reads a hash of Valkey 9. Each field is followed by its time; -1: none. */
+function* fieldsWithMoments(reader: RdbReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
+    yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
   }
 }
 
@@ -135,10 +176,12 @@ const unsupported =
 
 const STREAM = 'this store has no streams'
 const MODULE = 'its type belongs to a module of Redis'
-const FIELDS_EXPIRE = 'fields of a hash cannot expire in this store'
+export const FIELDS_EXPIRE = 'fields of a hash cannot expire in this store'
 
-/** All types by their numbers. */
-const TYPES: Readonly<Record<number, ReadValue>> = {
+type Types = Readonly<Record<number, ReadValue>>
+
+/** The types of both dialects, by their numbers. */
+const COMMON_TYPES: Types = {
   0: (reader) => ({ type: 'string', value: reader.string() }),
   1: list(strings()),
   2: set(strings()),
@@ -159,23 +202,23 @@ const TYPES: Readonly<Record<number, ReadValue>> = {
   19: unsupported(STREAM, (reader) => skipStream(reader, 2)),
   20: set(inOne(listpackEntries)),
   21: unsupported(STREAM, (reader) => skipStream(reader, 3)),
-  24: unsupported(FIELDS_EXPIRE, (reader) => {
-    reader.take(8) // when the first field expires
-    for (let left = reader.length(); left > 0; left--) {
-      reader.length() // when this field expires
-      reader.string()
-      reader.string()
-    }
-  }),
-  25: unsupported(FIELDS_EXPIRE, (reader) => {
-    reader.take(8)
-    reader.string()
-  }),
+}
+
+const TYPES: Readonly<Record<Dialect, Types>> = {
+  redis: {
+    ...COMMON_TYPES,
+    24: collection('hash', fieldsWithOffsets),
+    25: collection('hash', fieldsInListpack),
+    26: unsupported(STREAM, (reader) => skipStream(reader, 4)),
+    27: unsupported(STREAM, (reader) => skipStream(reader, 5)),
+    28: unsupported('this store has no arrays', skipArray),
+  },
+  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
 }
 
 /** @throws {RdbError} the type is unknown, or the data is damaged; also while the members are read. */
-export function readValue(reader: RdbReader, type: number): RdbValue {
-  const read = TYPES[type]
+export function readValue(reader: RdbReader, type: number, dialect: Dialect): RdbValue {
+  const read = TYPES[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
   return read(reader)
 }

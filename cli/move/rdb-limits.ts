@@ -1,0 +1,58 @@
+/** Says why a key of Redis has no place in this store. */
+import {
+  type CollectionType,
+  isReserved,
+  isRoot,
+  PLACE_BYTES,
+  partsOf,
+  rootToBytes,
+} from '../../protocol/collections.ts'
+import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { areaOf, DATABASES, inDatabase } from '../../runtime/doors/redis/databases.ts'
+import type { RdbKey } from '../../runtime/doors/redis/rdb/items.ts'
+import { FIELDS_EXPIRE, type RdbMember } from '../../runtime/doors/redis/rdb/value-reader.ts'
+
+/** Bytes that the key of each part has beside the key of its collection, up to and with its letter. */
+const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
+/** Bytes between the letter of a part and the name of its member: a place, a score, or a number in a list. */
+const ID_BYTES: Readonly<Record<CollectionType, number>> = {
+  hash: PLACE_BYTES,
+  set: PLACE_BYTES,
+  zset: 8,
+  list: 7,
+}
+
+/** The value of a member is written together with the root of its collection. */
+const MEMBER_BYTES_MAX = VALUE_BYTES_MAX - rootToBytes({ type: 'hash', born: NO_SEQ, counts: [0, 0] }).length
+
+/** Returns the name of a key in this store, which begins with the prefix of its database. */
+export const keyInStore = ({ database, key }: RdbKey): Key => asKey(areaOf(database) + key.toString('latin1'))
+
+/** Checks all of a key but its members. @returns null: it has a place here. */
+export function refusalOfKey(item: RdbKey): string | null {
+  const { database, value } = item
+  if (database >= DATABASES) return `this store has only the databases 0 to ${DATABASES - 1}`
+  const bytesMax = KEY_BYTES_MAX - areaOf(database).length
+  if (item.key.length > bytesMax) return `its name has ${item.key.length} bytes; the limit is ${bytesMax}`
+  const key = keyInStore(item)
+  if (key.length === 0) return 'its name is empty'
+  if (isReserved(key)) return 'its name is reserved'
+  const owner = inDatabase(key).database
+  if (owner !== String(database)) return `this store gives such names to the keys of database ${owner}`
+  if (value.type === 'unsupported') return value.reason
+  if (value.type !== 'string') return null
+  if (value.value.length > VALUE_BYTES_MAX)
+    return `its value has ${value.value.length} bytes; the limit is ${VALUE_BYTES_MAX}`
+  return isRoot(value.value) ? 'its value begins with eight bytes that are reserved' : null
+}
+
+/** Checks a member of a collection. @returns null: it has a place here. */
+export function refusalOfMember(key: Key, type: CollectionType, member: RdbMember): string | null {
+  const [name, value, expiresAt] = member
+  if (expiresAt !== undefined) return FIELDS_EXPIRE
+  if (PART_BYTES + key.length + ID_BYTES[type] + name.length > KEY_BYTES_MAX)
+    return 'its name and the name of a member are too long together'
+  if (value.length <= MEMBER_BYTES_MAX) return null
+  return `a member has ${value.length} bytes; the limit is ${MEMBER_BYTES_MAX}`
+}

@@ -1,0 +1,34 @@
+import type { CollectionType } from '../../protocol/collections.ts'
+import type { ImportRecord, MembersRecord } from './record.ts'
+
+/** The name of a command of Redis, and the arguments that follow its key. */
+type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
+type RecordMember = MembersRecord['members'][number]
+
+/** Redis's command that adds members to each type, and its arguments for one of them. */
+const ADDITIONS: Readonly<
+  Record<CollectionType, readonly [string, (member: RecordMember) => readonly Buffer[]]>
+> = {
+  hash: ['HSET', (member) => member],
+  set: ['SADD', ([name]) => [name]],
+  zset: ['ZADD', ([name, score]) => [score, name]],
+  list: ['RPUSH', ([, value]) => [value]],
+}
+
+/**
+ * Makes the commands that store a record, whatever its key held before.
+ *
+ * Every record of a large collection sets the time of expiry again. The key may expire between two of them,
+ * and the second one must not leave a part of the collection behind.
+ */
+export function commandsOf(record: ImportRecord): readonly RecordCommand[] {
+  const commands: RecordCommand[] = []
+  if ('value' in record) commands.push(['SET', record.value])
+  else {
+    const [command, argumentsOf] = ADDITIONS[record.type]
+    if (!record.more) commands.push(['DEL'])
+    if (record.members.length > 0) commands.push([command, ...record.members.flatMap(argumentsOf)])
+  }
+  if (record.expiresAt !== null) commands.push(['PEXPIREAT', String(Math.ceil(Number(record.expiresAt)))])
+  return commands
+}

@@ -1,0 +1,40 @@
+/** The input of `import`: a file, a pipe or standard input. */
+import { createReadStream, fstatSync, openSync } from 'node:fs'
+import type { Readable } from 'node:stream'
+
+export interface Input {
+  readonly name: string
+  /** The open file and its size; null: the input can only be read once. */
+  readonly file: { readonly fd: number; readonly bytes: number } | null
+  /** The first bytes, which tell the format. There are fewer than asked for only if the input is shorter. */
+  readonly first: Buffer
+  /** All bytes, from the first one on. */
+  readonly chunks: AsyncIterable<Buffer>
+  /** Stops reading. `chunks` then fails. */
+  close(): void
+}
+
+/** @param path - the name of a file, or `-` for standard input. */
+export async function openInput(path: string, firstBytes: number): Promise<Input> {
+  if (path === '-') return { name: 'standard input', file: null, ...(await peek(process.stdin, firstBytes)) }
+  const fd = openSync(path, 'r')
+  const stat = fstatSync(fd)
+  if (stat.isDirectory()) throw new Error(`${path} is a directory; name a file of JSON lines, or an RDB file`)
+  const file = stat.isFile() ? { fd, bytes: stat.size } : null
+  return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), firstBytes)) }
+}
+
+async function peek(stream: Readable, count: number): Promise<Pick<Input, 'first' | 'chunks' | 'close'>> {
+  const rest: AsyncIterableIterator<Buffer> = stream[Symbol.asyncIterator]()
+  let first = Buffer.alloc(0)
+  while (first.length < count) {
+    const next = await rest.next()
+    if (next.done === true) break
+    first = Buffer.concat([first, next.value])
+  }
+  async function* chunks(): AsyncGenerator<Buffer, void> {
+    yield first
+    yield* rest
+  }
+  return { first, chunks: chunks(), close: () => stream.destroy() }
+}

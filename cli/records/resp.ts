@@ -1,0 +1,32 @@
+/** Records as commands of Redis, in the form that `redis-cli --pipe` reads. Each character is one byte. */
+import { asKey } from '../../protocol/ids.ts'
+import { inDatabase } from '../../runtime/doors/redis/databases.ts'
+import { commandsOf } from './commands.ts'
+import type { ImportRecord } from './record.ts'
+
+/** Makes the commands for one record after the other. It remembers which database is selected. */
+export class RespCommands {
+  /** The first record always selects its database, because the reader may begin in another one than 0. */
+  #selected: string | null = null
+
+  of(record: ImportRecord): string {
+    const { database, name } = inDatabase(asKey(record.key.toString('latin1')))
+    const selection = database === this.#selected ? '' : request(['SELECT', database])
+    this.#selected = database
+    const requests = commandsOf(record).map(([command, ...args]) => request([command, name, ...args]))
+    return selection + requests.join('')
+  }
+}
+
+/**
+ * Ends an export that has failed. No server knows this command, so `redis-cli --pipe` fails, too. Otherwise
+ * the exit status of the pipeline would say that all keys have arrived.
+ */
+export const RESP_FAILURE = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
+
+function request(words: readonly (string | Buffer)[]): string {
+  let text = `*${words.length}\r\n`
+  for (const word of words)
+    text += `$${word.length}\r\n${typeof word === 'string' ? word : word.toString('latin1')}\r\n`
+  return text
+}

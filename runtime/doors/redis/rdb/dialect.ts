@@ -1,0 +1,19 @@
+/**
+ * Redis and Valkey share the format up to version 11. Since then, each has given its own meanings to the same
+ * numbers: type 22 is a hash with expiring fields only in Valkey. So the version decides how a value is read.
+ */
+export type Dialect = 'redis' | 'valkey'
+
+/** The version of Redis 8.8. */
+const REDIS_VERSION_MAX = 14
+/** The version of Valkey 9.0 and 9.1. */
+const VALKEY_VERSION = 80
+
+/** Names the versions that are read, for messages. */
+export const KNOWN_VERSIONS = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
+
+/** Finds the dialect of a version of the format. @returns null: this version is unknown. */
+export function dialectOf(version: number): Dialect | null {
+  if (version <= REDIS_VERSION_MAX) return 'redis'
+  return version === VALKEY_VERSION ? 'valkey' : null
+}
