@@ -6,7 +6,7 @@ import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import { abandonChanges } from './changes.ts'
 import { recommit } from './commit.ts'
 import { recallAll } from './delegations.ts'
-import type { ClientRequest, Outbox } from './events.ts'
+import type { ClientRequest, DeferredEvent, Outbox } from './events.ts'
 import { relinkUpstream } from './link-upstream.ts'
 import { releaseParked, takeEarly } from './parked.ts'
 import { abandonReads, forgetQuestion } from './read-path.ts'
@@ -76,9 +76,16 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
 /** Handles parked requests as if they arrived now. */
 export function takeUp(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
   for (const asked of requests)
-    if ('options' in asked) onRead(replica, asked, out)
+    if (out.defer !== undefined) out.defer(eventOf(asked))
+    else if ('options' in asked) onRead(replica, asked, out)
     else onWrite(replica, asked, out)
 }
+
+/** A parked read may be a cleared one. It begins again, so only the request itself is kept. */
+const eventOf = (asked: ClientRequest): DeferredEvent =>
+  'options' in asked
+    ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }
+    : { ...asked, type: 'write' }
 
 /**
  * Begins to serve from its own disk: as a member of the first configuration, as the last serving member that

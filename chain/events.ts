@@ -64,6 +64,16 @@ export type ReplicaEvent =
       /** The client that asks for a delegation of the only key. Absent: nobody does. */
       readonly holder?: Holder
     }
+  /** A strong read that has waited may be answered from the clean store, as was found out in `epoch`. */
+  | {
+      readonly type: 'cleared-read'
+      readonly request: RequestId
+      readonly command: ReadCommand
+      readonly options: ReadOptions
+      readonly epoch: Epoch
+      /** Whether the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+      readonly isConfirmed: boolean
+    }
   /** A client has returned a delegation. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
   /** A client watches for changes (see `changes.ts`). */
@@ -97,6 +107,9 @@ type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
 export type ClientRead = Asked<'read'>
 export type ClientWrite = Asked<'write'>
 export type ClientRequest = ClientRead | ClientWrite
+export type ClearedRead = Asked<'cleared-read'>
+/** A request that has waited in the replica, and may go on now. */
+export type DeferredEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
 
 /** A record of the write-ahead log. The order counts. */
 export type LogRecord =
@@ -137,6 +150,12 @@ export interface Outbox {
   maySend?(to: ServerId): boolean
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
+  /**
+   * Gives a request back, because one event may end the wait of thousands. It comes again as this event when
+   * its client has its turn: in the order of these calls, and before that client's newer requests. Absent:
+   * the core handles it at once.
+   */
+  defer?(event: DeferredEvent): void
   /** Asks a client to return a delegation. Absent: nobody gets any. */
   recall?(holder: Holder, key: Key): void
   /** Whether anybody still waits for the answer to a request. Absent: somebody always does. */

@@ -13,7 +13,7 @@ import type { Key, Seq, ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { learnCommit, recommit } from './commit.ts'
 import { delegate } from './delegations.ts'
-import type { Holder, Outbox } from './events.ts'
+import type { ClearedRead, Holder, Outbox } from './events.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
@@ -220,11 +220,24 @@ function answerAsked(
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
-  for (const read of reads) {
-    // Look up no values for a client that has gone or has too much to read.
-    if (out.isWanted?.(read.request) !== false) answerClean(replica, read, out)
-  }
+  for (const read of reads) answerLater(replica, read, out)
 }
+
+/**
+ * Answers a read that has waited, when its client has its turn. The clean store only moves on to newer
+ * commits meanwhile, and each of those was the chain's newest at some moment after the read began.
+ */
+export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
+  const { request, command, options, isConfirmed = false } = read
+  // Look up no values for a client that has gone or has too much to read.
+  if (out.isWanted?.(request) === false) return
+  if (out.defer === undefined || replica.config === null) return answerClean(replica, read, out)
+  out.defer({ type: 'cleared-read', request, command, options, epoch: replica.config.epoch, isConfirmed })
+}
+
+/** Whether such a read may still be answered. If not, it begins again: the store may have been replaced. */
+export const isStillCleared = (replica: Replica, { epoch }: ClearedRead): boolean =>
+  replica.serving && replica.config?.epoch === epoch
 
 /**
  * Forgets the question of an older epoch, whose answer would mean nothing. Its reads join the next question

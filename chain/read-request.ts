@@ -1,7 +1,7 @@
 /** Takes a read in: it is refused, or goes to the strong path (`read-path.ts`) or the weak one. */
 import type { Failure, ReadCommand } from '../protocol/commands.ts'
-import type { ClientRead, Outbox } from './events.ts'
-import { answerHere, mayAnswerHere, strongRead } from './read-path.ts'
+import type { ClearedRead, ClientRead, Outbox } from './events.ts'
+import { answerClean, answerHere, isStillCleared, mayAnswerHere, strongRead } from './read-path.ts'
 import { failure, refuseReadFields } from './refusals.ts'
 import { isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
 import { holdsToken, weakRead } from './weak-reads.ts'
@@ -21,6 +21,12 @@ export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
     return
   }
   weakRead(replica, waiting, out)
+}
+
+export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox): void {
+  const { request, command, options } = read
+  if (isStillCleared(replica, read)) answerClean(replica, read, out)
+  else onRead(replica, { request, command, options }, out)
 }
 
 /** The client has an old map (Chain Replication §2). */

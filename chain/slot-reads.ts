@@ -11,7 +11,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ServerId } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
 import { takeConfirmed } from './parked.ts'
-import { answerClean, isSurelyMember } from './read-path.ts'
+import { answerLater, isSurelyMember } from './read-path.ts'
 import type { Replica } from './state.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
@@ -43,6 +43,5 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
 /** Answers the reads of a query. Its epoch must fit, because each life of a server counts queries from 1. */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return
-  for (const read of takeConfirmed(replica, query))
-    if (out.isWanted?.(read.request) !== false) answerClean(replica, { isConfirmed: true, ...read }, out)
+  for (const read of takeConfirmed(replica, query)) answerLater(replica, { ...read, isConfirmed: true }, out)
 }

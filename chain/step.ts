@@ -31,7 +31,7 @@ import {
   passBarriers,
   takeBackQuestion,
 } from './read-path.ts'
-import { onRead } from './read-request.ts'
+import { onClearedRead, onRead } from './read-request.ts'
 import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten } from './slot-reads.ts'
 import { keepSlots, tookOf } from './slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slot-source.ts'
@@ -54,6 +54,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       return onTick(replica, out)
     case 'read':
       return onRead(replica, event, out)
+    case 'cleared-read':
+      return onClearedRead(replica, event, out)
     case 'returned':
       replica.delegations.giveBack(event.key, event.holder, replica.nowMs)
       return advance(replica, out)

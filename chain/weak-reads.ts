@@ -112,10 +112,21 @@ function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
 /** Answers weak reads that waited for entries which have now arrived. */
 export function releaseBehindReads(replica: Replica, out: Outbox): void {
   if (replica.behindReads.length === 0) return
-  const ready = replica.behindReads.filter((read) => holdsToken(replica, read.options.atLeast))
+  const ready = replica.behindReads.filter((read) => !isBehind(replica, read.options))
   if (ready.length === 0) return
-  replica.behindReads = replica.behindReads.filter((read) => !holdsToken(replica, read.options.atLeast))
-  for (const read of ready) weakRead(replica, read, out)
+  replica.behindReads = replica.behindReads.filter((read) => isBehind(replica, read.options))
+  for (const read of ready) {
+    const { request, command, options } = read
+    if (out.defer === undefined) weakRead(replica, read, out)
+    else out.defer({ type: 'read', request, command, options })
+  }
+}
+
+/** Whether a weak read still has to wait for entries, or for their commit. */
+function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): boolean {
+  if (!holdsToken(replica, atLeast)) return true
+  const mustBeStrong = consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs)
+  return mustBeStrong && atLeast > committedVersion(replica)
 }
 
 /**

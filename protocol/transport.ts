@@ -46,6 +46,13 @@ export interface Transport {
   send(to: string, body: Uint8Array): boolean
   /** Returns how many bytes wait for this peer. A sender can hold back, so that the link does not break. */
   waitingBytes(to: string): number
+  /** Stops or resumes reading from a peer that has dialled us. Absent: this network cannot do that. */
+  setPaused?(peer: string, isPaused: boolean): void
+  /**
+   * Breaks the link from a peer, as a `FrameError` from `onBody` would: for a body that is handled later.
+   * Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
+   */
+  refuse?(peer: string, reason: string): void
   /** Writes what this turn has queued now, for a runtime that drains its outbox once per turn. */
   flush(): void
   /**

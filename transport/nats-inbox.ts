@@ -88,7 +88,7 @@ export class NatsInbox {
     }
     this.#noteLoss(sender, envelope)
     sender.next = id + 1
-    if (envelope.count === 1) this.#deliver(sender, from, envelope.fragment)
+    if (envelope.count === 1) this.#deliver(from, envelope.fragment)
     else this.#start(sender, envelope)
   }
 
@@ -118,7 +118,7 @@ export class NatsInbox {
       return
     if (!this.#add(sender, partial, from, fragment) || index + 1 < count) return
     this.#dropPartial(sender)
-    this.#deliver(sender, from, join(partial))
+    this.#deliver(from, join(partial))
   }
 
   /** @returns false if the message exceeds its bound. It is given up, and its other fragments are ignored. */
@@ -131,14 +131,20 @@ export class NatsInbox {
     return false
   }
 
-  #deliver(sender: Sender, from: string, body: Uint8Array): void {
+  #deliver(from: string, body: Uint8Array): void {
     try {
       this.#events.onBody(from, body)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.#events.onProtocolError(`${from}: ${error.message}`)
-      this.#loseMessage(from, sender, 'it sent a malformed body')
+      this.refuse(from, error.message)
     }
+  }
+
+  /** Interrupts the stream of a sender whose body was refused. */
+  refuse(from: string, reason: string): void {
+    this.#events.onProtocolError(`${from}: ${reason}`)
+    const sender = this.#senders.get(from)
+    if (sender !== undefined) this.#loseMessage(from, sender, 'it sent a malformed body')
   }
 
   /** Gives up the message that is being joined. The next one comes after a break. */

@@ -304,6 +304,10 @@ class NatsTransport implements Transport {
     for (const { peer, usedMs } of this.#streams.values()) if (nowMs - usedMs > IDLE_MS) this.#endStream(peer)
   }
 
+  refuse(peer: string, reason: string): void {
+    this.#inbox.refuse(peer, reason)
+  }
+
   /** Nodes are reached by their subjects, so addresses are ignored. */
   setAddress(): void {}
 

@@ -15,7 +15,6 @@ import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
 import { tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
 import type { TurnFlusher } from './turn-flusher.ts'
-import { hasTimeInTurn, readLater } from './turn-time.ts'
 
 /**
  * Bodies up to this size are copied into one buffer, which is cheaper than one more element of a vectored
@@ -37,6 +36,11 @@ const FRAME_TIMEOUT_MS = 60_000
  * would miss its own heartbeats.
  */
 const READ_TURN_BYTES = 128 * 1024
+/**
+ * The connection of a server goes on until it has also taken this long. An iteration may last a tenth of a
+ * second while clients keep the receiver busy, and replication must not shrink to a few bytes in each.
+ */
+const SERVER_TURN_MS = 20
 
 /**
  * All connections share this buffer. The kernel nearly always takes a write at once, so the next one may
@@ -88,6 +92,10 @@ export class TcpConnection {
   readonly #held: HeldBytes | null
   /** Bytes read since the last pause. */
   #readBytes = 0
+  /** The time that bodies have taken since the last pause. */
+  #readMs = 0
+  #isOfServer = false
+  #isPaused = false
   #greeted = false
   /** The name of the remote; null until bodies may come. */
   #peer: string | null = null
@@ -278,8 +286,7 @@ export class TcpConnection {
 
   #onData(chunk: Uint8Array): void {
     if (this.#over || this.#failure !== '') return
-    if (!hasTimeInTurn()) return readLater(this.#socket, chunk)
-    this.#takeBreak(chunk.length)
+    const beganMs = performance.now()
     const { partialBytes } = this.#splitter
     let bodies = 0
     try {
@@ -291,6 +298,7 @@ export class TcpConnection {
         else this.#onHello(decodeHello(body))
         if (this.#over) return // the handler may have closed this connection
       }
+      this.#takeBreak(chunk.length, performance.now() - beganMs)
       this.#timeFrame(bodies > 0)
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
@@ -299,12 +307,23 @@ export class TcpConnection {
     }
   }
 
-  #takeBreak(bytes: number): void {
+  #takeBreak(bytes: number, tookMs: number): void {
     this.#readBytes += bytes
-    if (this.#readBytes < READ_TURN_BYTES) return
+    this.#readMs += tookMs
+    if (this.#readBytes < READ_TURN_BYTES || (this.#isOfServer && this.#readMs < SERVER_TURN_MS)) return
     this.#readBytes = 0
+    this.#readMs = 0
     this.#socket.pause()
-    setImmediate(() => this.#socket.resume())
+    setImmediate(() => this.#isPaused || this.#socket.resume())
+  }
+
+  /** Stops or resumes reading. Bodies that have arrived are still delivered. */
+  setPaused(isPaused: boolean): void {
+    if (this.#over) return
+    this.#isPaused = isPaused
+    if (isPaused) this.#socket.pause()
+    else this.#socket.resume()
+    this.#timeFrame(false)
   }
 
   /**
@@ -313,7 +332,7 @@ export class TcpConnection {
    */
   #timeFrame(ended: boolean): void {
     if (this.#peer === null) return // hello and proof have their own limit
-    if (!this.#splitter.isInside) {
+    if (!this.#splitter.isInside || this.#isPaused) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
       this.#frameTimer = null
     } else if (this.#frameTimer === null) {
@@ -326,6 +345,7 @@ export class TcpConnection {
 
   #onHello(hello: Hello): void {
     this.#greeted = true
+    this.#isOfServer = hello.listens
     this.#helloTimer.refresh()
     this.#events.onHello(hello)
   }

@@ -126,6 +126,14 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     return (this.links.get(to) ?? this.#inbound.get(to)?.connection)?.waitingBytes ?? 0
   }
 
+  setPaused(peer: string, isPaused: boolean): void {
+    this.#inbound.get(peer)?.connection.setPaused(isPaused)
+  }
+
+  refuse(peer: string, reason: string): void {
+    this.#inbound.get(peer)?.connection.refuse(reason)
+  }
+
   #admits(socket: Socket): boolean {
     const admits = this.#addresses.admits(socket)
     if (!admits) this.#options.events.onProtocolError?.(remoteText(socket), TOO_MANY)

@@ -2,8 +2,8 @@
  * Reads. The primary answers strong ones under its lease, or after all backups have confirmed it. Every
  * member answers eventual ones.
  */
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean, failReads } from '../../chain/read-path.ts'
+import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { answerClean, answerHere, answerLater, failReads, isStillCleared } from '../../chain/read-path.ts'
 import { refuseRead } from '../../chain/read-request.ts'
 import { failure } from '../../chain/refusals.ts'
 import { leaseLives, type WaitingRead } from '../../chain/state.ts'
@@ -43,8 +43,14 @@ function strongRead(star: PrimaryBackup, read: WaitingRead, out: Outbox): void {
     const message = `${replica.self}: ${star.waitingReads.length} reads of ${replica.chain} wait; try again later`
     return out.reply(read.request, failure('OVERLOADED', message))
   }
-  if (mayAnswer(star)) answer(star, [read], out)
+  if (mayAnswer(star)) answerHere(replica, read, out)
   else star.waitingReads.push(read)
+}
+
+export function onClearedRead(star: PrimaryBackup, read: ClearedRead, out: Outbox): void {
+  const { request, command, options } = read
+  if (isStillCleared(star.replica, read)) answerClean(star.replica, read, out)
+  else onRead(star, { type: 'read', request, command, options }, out)
 }
 
 /** Only the primary decides what is committed, so that its clean store is the state. */
@@ -57,7 +63,7 @@ const isReadable = ({ replica, readableFrom }: PrimaryBackup): boolean =>
 function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: Outbox): void {
   for (const read of reads) {
     replica.counters.localReads++
-    if (out.isWanted?.(read.request) !== false) answerClean(replica, read, out)
+    answerLater(replica, read, out)
   }
 }
 

@@ -28,6 +28,7 @@ import {
   askBackups,
   onBarrier,
   onBarrierReply,
+  onClearedRead,
   onRead,
   repeatRound,
   takeBackRound,
@@ -46,6 +47,8 @@ export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): voi
       return onTick(star, out)
     case 'read':
       return onRead(star, event, out)
+    case 'cleared-read':
+      return onClearedRead(star, event, out)
     case 'returned':
       return // nobody gets a delegation here
     case 'changes':

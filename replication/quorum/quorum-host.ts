@@ -29,7 +29,6 @@ import {
   asMillis,
   asSeq,
   asServerId,
-  type Epoch,
   type Millis,
   NO_EPOCH,
   type Position,
@@ -44,6 +43,7 @@ import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
 import { RaftStorage, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
 import { type HostedReplica, type HostOptions, OutboxHost } from '../../runtime/server/replica-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
+import { epochOf, ledBy } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LeaderLease, Loyalty } from './leader-lease.ts'
 import { QUORUM_RAFT_LIMITS, QUORUM_TICK_MS } from './limits.ts'
@@ -258,6 +258,7 @@ export class QuorumHost extends OutboxHost {
       case 'write':
         return this.#onWrite(event)
       case 'read':
+      case 'cleared-read':
         return this.#reads.onRead(event)
       case 'changes':
         return this.reply(event.request, noChangefeed(this.#self))
@@ -482,15 +483,6 @@ export class QuorumHost extends OutboxHost {
     }
     if (leader !== null && this.#group !== null) this.#config = ledBy(this.#group, leader, epochOf(term))
   }
-}
-
-/** The epoch of a group: above that of the manager, and growing with the term. */
-const epochOf = (term: number): Epoch => asEpoch(1 + term)
-
-function ledBy(group: ChainConfig, leader: MemberId, epoch: Epoch): ChainConfig {
-  const isLeader = ({ server }: { readonly server: ServerId }) => (server as string) === leader
-  const members = [...group.members.filter(isLeader), ...group.members.filter((one) => !isLeader(one))]
-  return { ...group, epoch, members: members.map((member) => ({ ...member, serving: true, leaving: false })) }
 }
 
 /**

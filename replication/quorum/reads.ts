@@ -29,9 +29,10 @@ interface ReadingHost {
   readonly heardAtMs: number | null
   reply(request: RequestId, result: ReadResult | Failure): void
   isWanted(request: RequestId): boolean
+  later(request: RequestId, piece: () => void): void
 }
 
-type ReadEvent = Extract<ReplicaEvent, { type: 'read' }>
+type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
 export class QuorumReads {
   /** Counters with the names of a chain's: a question to the leader is a `versionQuery`. */
@@ -107,7 +108,7 @@ export class QuorumReads {
     const reads = this.#rounds.ready(id)
     this.counters.versionQueryReads += reads.length
     for (const { request, command } of reads)
-      if (this.#quorumHost.isWanted(request)) this.#quorumHost.reply(request, this.#answer(command))
+      this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
   }
 
   onRefused(id: ReadId): void {

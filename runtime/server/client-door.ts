@@ -17,6 +17,7 @@ import { DoorTimes, kindOfRead, kindOfWrite } from './door-times.ts'
 import type { Outgoing } from './outgoing.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 import type { HostedReplica } from './replica-host.ts'
+import type { WorkQueue } from './scheduler.ts'
 import type { SlowHolders } from './slow-holders.ts'
 
 /** Longest client-supplied chain name that we repeat in an error. */
@@ -24,6 +25,8 @@ const NAME_SHOWN = 64
 
 /** One user may have a quarter of the requests waiting that a replica accepts, so that others have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
+/** Requests of all clients that may wait, in the replicas and for the scheduler. */
+const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
 /**
  * Bytes of a write that count as one more request. As many large writes fill a user's share as small ones.
  */
@@ -59,6 +62,7 @@ export class ClientDoor {
   readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
   readonly #outgoing: Outgoing
   readonly #status: () => unknown
+  readonly #queueOf: (client: string) => WorkQueue
   readonly #beginDelegating: () => boolean
   readonly #slowHolders: SlowHolders
   #statusOfTurn: string | null = null
@@ -68,6 +72,7 @@ export class ClientDoor {
     replicas: ReadonlyMap<ChainId, HostedReplica>
     outgoing: Outgoing
     status: () => unknown
+    queueOf: (client: string) => WorkQueue
     /** Called before a client may answer reads by itself. @returns whether it may. */
     beginDelegating: () => boolean
     slowHolders: SlowHolders
@@ -76,6 +81,7 @@ export class ClientDoor {
     this.#replicas = options.replicas
     this.#outgoing = options.outgoing
     this.#status = options.status
+    this.#queueOf = options.queueOf
     this.#beginDelegating = options.beginDelegating
     this.#slowHolders = options.slowHolders
   }
@@ -91,8 +97,8 @@ export class ClientDoor {
     if (this.#outgoing.refuses(client)) return
     const { call } = message
     const user = principal.member ? null : waitingUser(principal, message)
-    if (user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX)
-      return this.#fail(client, call, TOO_MUCH_WAITS)
+    const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
+    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
     switch (message.type) {
       case 'read': {
         if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
@@ -198,6 +204,11 @@ export class ClientDoor {
       return null
     }
     return hosted
+  }
+
+  queueOf(request: RequestId): WorkQueue | null {
+    const pending = this.#pending.get(request)
+    return pending === null ? null : this.#queueOf(pending.client)
   }
 
   /** Whether anybody waits for this answer. */

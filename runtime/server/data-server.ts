@@ -29,9 +29,10 @@ import { KnownConfigurations } from './known-configurations.ts'
 import { LinkShares } from './link-shares.ts'
 import { LocalCalls } from './local-calls.ts'
 import { Outgoing } from './outgoing.ts'
-import type { Carrier, DataServerPorts, ServerWal } from './ports.ts'
+import type { Carrier, DataServerPorts, ServerWal, StoredRecord } from './ports.ts'
 import { Reconfigurations } from './reconfigurations.ts'
 import { chainHosts, type HostedReplica, type HostServer, type MakeHost } from './replica-host.ts'
+import { Scheduler } from './scheduler.ts'
 import { SlowHolders } from './slow-holders.ts'
 import { Ticker } from './ticker.ts'
 import { Turn } from './turn.ts'
@@ -56,6 +57,8 @@ export class DataServer {
   /** How long requests take, by door. */
   readonly doorTimes = new Map<'native' | 'redis', DoorTimes>()
   readonly durability: LogDurability
+  /** Shares the event loop between all clients. */
+  readonly scheduler: Scheduler
   readonly #options: DataServerOptions
   readonly #ports: DataServerPorts
   readonly #makeHost: MakeHost
@@ -65,7 +68,7 @@ export class DataServer {
   readonly #turn: Turn
   readonly #parts: HostServer
   readonly #shares: LinkShares
-  readonly #outgoing = new Outgoing()
+  readonly #outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
   readonly #fanOut: ValueFanOut
   readonly #door: ClientDoor
   #address: Address | null = null
@@ -92,6 +95,7 @@ export class DataServer {
     this.#replicas = new HostedReplicas(ports.clock)
     this.#options = options
     this.#ports = ports
+    this.scheduler = this.#openScheduler()
     this.#shares = new LinkShares(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
     this.#reconfigurations = new Reconfigurations(options.id, ports.logger)
     this.#incarnation = options.incarnation
@@ -100,7 +104,7 @@ export class DataServer {
     this.view = new ClusterView(READERS[replication], replication === 'craq' || replication === 'chain')
     this.view.clusterId = options.clusterId
     this.#configurations = new KnownConfigurations(this.view, ports.memory)
-    this.local = new LocalCalls(this.#replicas, this.view)
+    this.local = new LocalCalls(this.#replicas, this.view, this.scheduler)
     this.doorTimes.set('redis', this.local.times)
     const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
     this.#door = new ClientDoor({
@@ -108,6 +112,7 @@ export class DataServer {
       replicas: this.#replicas,
       outgoing: this.#outgoing,
       status: () => this.status(),
+      queueOf: (client) => this.incoming.queueOf(client),
       beginDelegating: () => this.#beginDelegating(),
       slowHolders: new SlowHolders(delegationMs, () => ports.clock.nowMs()),
     })
@@ -129,10 +134,13 @@ export class DataServer {
       clusterId: options.clusterId,
       ...{ view: this.view, replicas: this.#replicas, clients: this.#door, doors: this.doors },
       ...{ fanOut: this.#fanOut, turn: this.#turn, logger: ports.logger },
+      scheduler: this.scheduler,
+      outgoing: this.#outgoing,
       onStranger: (server) => options.onStranger?.(server),
     })
     this.#parts = {
       ...{ turn: this.#turn, log: this.#log, shares: this.#shares, clients: this.#door, local: this.local },
+      scheduler: this.scheduler,
       tellChain: (chain, to, message) => this.#tellChain(chain, to, message),
       isSynced: () => this.durability.policy === 'sync',
       peers: (options.fanOutBytes ?? null) === null ? this.#outgoing : this.#fanOut,
@@ -141,6 +149,11 @@ export class DataServer {
       onStorageFailed: (error) => this.failStorage(error),
       onBug: ports.onBug,
     }
+    this.#restore(records)
+  }
+
+  #restore(records: Iterable<StoredRecord>): void {
+    const ports = this.#ports
     const byChain = this.#log.collect(records)
     const chains = new Set([...byChain.keys(), ...ports.storedChains()])
     for (const chain of chains) {
@@ -203,11 +216,21 @@ export class DataServer {
     return hosted
   }
 
+  #openScheduler(): Scheduler {
+    const { stopwatchMs, clock } = this.#ports
+    return new Scheduler({
+      nowMs: stopwatchMs ?? (() => clock.nowMs()),
+      needsEnd: () => this.#turn.schedule(),
+      beforeWork: () => this.tellTime(),
+    })
+  }
+
   #openTurn(): Turn {
     return new Turn({
       ...{ ports: this.#ports, replicas: this.#replicas, log: this.#log, durability: this.durability },
       ...{ shares: this.#shares, outgoing: this.#outgoing, door: this.#door, doorTimes: this.doorTimes },
       reconfigurations: this.#reconfigurations,
+      scheduler: this.scheduler,
       remember: (config) => {
         this.view.learnConfig(config) // a peer may have brought it while the coordinators are away
         this.#obey(config)
@@ -286,12 +309,15 @@ export class DataServer {
 
   /** Tells every replica what time it is, before something that has arrived is handled. */
   tellTime(): void {
-    this.local.times.arrived(this.#replicas.tellTime())
+    const nowMs = this.#replicas.tellTime()
+    this.local.times.arrived(nowMs)
+    this.#door.times.arrived(nowMs)
   }
 
   /** The link to a server or client broke. Messages on the way may be lost. */
   onDown(peer: string): void {
     const server = asServerId(peer)
+    this.incoming.onDown(peer)
     this.#door.onClientDown(peer)
     this.#fanOut.onDown(server)
     this.#replicas.stepAll({ type: 'peer-down', server })
@@ -438,6 +464,7 @@ export class DataServer {
   async stop(): Promise<void> {
     if (this.#closed) return
     this.loseSession()
+    this.incoming.close()
     this.#turn.endLast()
     this.#closed = true
     this.#fanOut.close()

@@ -19,6 +19,7 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { DoorTimes, kindOfRead, kindOfWrite, type RequestKind } from './door-times.ts'
 import type { HostedReplica } from './replica-host.ts'
+import type { Scheduler, WorkQueue } from './scheduler.ts'
 
 type Result = WriteResult | ReadResult | ChangesResult | Failure
 type Done = (result: Result) => void
@@ -27,6 +28,8 @@ interface Waiting {
   readonly done: Done
   readonly kind: RequestKind
   readonly stamp: number
+  /** The queue of the connection that has asked. */
+  readonly queue: WorkQueue
 }
 
 /** Watches are not measured: they wait as long as nothing changes. */
@@ -36,12 +39,17 @@ const NO_KEYS: readonly Key[] = []
 export class LocalCalls {
   readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
   readonly #view: ClusterView
+  readonly #scheduler: Scheduler
+  /** Takes the reads of asynchronous tasks, such as KEYS, which go on outside of their connection's queue. */
+  readonly #tasks: WorkQueue
   readonly times = new DoorTimes()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
   /** Local requests count down from zero, those of native clients up. */
   #last = 0
 
-  constructor(replicas: ReadonlyMap<ChainId, HostedReplica>, view: ClusterView) {
+  constructor(replicas: ReadonlyMap<ChainId, HostedReplica>, view: ClusterView, scheduler: Scheduler) {
+    this.#scheduler = scheduler
+    this.#tasks = scheduler.queue()
     this.#replicas = replicas
     this.#view = view
   }
@@ -55,6 +63,7 @@ export class LocalCalls {
    * replica's step: it must not make another call. Call `DataServer.tellTime` first.
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
+    if (this.#scheduler.current === null) return this.#tasks.add(() => this.read(chain, command, done))
     const hosted = this.#hostOf(chain, keysOfCommand(command), done)
     if (hosted === null) return
     const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
@@ -85,7 +94,8 @@ export class LocalCalls {
 
   #begin(done: Done, kind: RequestKind): RequestId {
     const request = asRequestId(--this.#last)
-    this.#waiting.set(request, { done, kind, stamp: this.times.stamp })
+    const queue = this.#scheduler.current ?? this.#tasks
+    this.#waiting.set(request, { done, kind, stamp: this.times.stamp, queue })
     return request
   }
 
@@ -107,6 +117,10 @@ export class LocalCalls {
       for (const { config } of this.#replicas.values()) if (config !== null) this.#view.learnConfig(config)
     if (isMoved && this.#view.isBetweenMaps) this.#view.afterMove(() => done(result))
     else done(result)
+  }
+
+  queueOf(request: RequestId): WorkQueue | null {
+    return this.#waiting.get(request)?.queue ?? null
   }
 
   /** Callers in this process never hang up. */

@@ -84,6 +84,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
   const chainsPath = join(options.data.path, 'chains')
   return {
     clock: new LeaseClock(),
+    stopwatchMs: () => performance.now(),
     timers: nodeTimers,
     logger: options.logger,
     atTurnEnd: setImmediate,

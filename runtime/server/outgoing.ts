@@ -54,10 +54,18 @@ export class Outgoing {
    * off.
    */
   readonly #refused = new Set<string>()
+  readonly #onBytes: (bytes: number) => void
+
+  /** @param onBytes - hears the size of each message, which is encoded and sent later. */
+  constructor(onBytes: (bytes: number) => void = () => {}) {
+    this.#onBytes = onBytes
+  }
 
   toServer(to: ServerId, chain: ChainId, message: ChainMessage): void {
     const pile = this.#toServers.add(to, { chain, message })
-    pile.bytes += chainMessageBytes(message)
+    const bytes = chainMessageBytes(message)
+    this.#onBytes(bytes)
+    pile.bytes += bytes
     if (pile.bytes >= BODY_BYTES) this.#sendServer(pile)
   }
 
@@ -75,7 +83,9 @@ export class Outgoing {
   toClient(to: string, message: ServerMessage): void {
     if (this.#refused.has(to)) return
     const pile = this.#toClients.add(to, message)
-    pile.bytes += serverMessageBytes(message)
+    const bytes = serverMessageBytes(message)
+    this.#onBytes(bytes)
+    pile.bytes += bytes
     if (pile.bytes >= BODY_BYTES) this.#sendClient(pile)
   }
 
@@ -167,6 +177,8 @@ export const carrierOver = (
   toClient: (to, messages) => encodeServerBodies(messages).every((body) => transport.send(to, body)),
   ...(transport.groups !== undefined && toGroups(transport.groups, clusterId, sent)),
   waitingBytes: (to) => transport.waitingBytes(to),
+  setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
+  refuse: (client, reason) => transport.refuse?.(client, reason),
   flush: () => transport.flush(),
   setAddress: (server, address) => transport.setAddress(server, address),
   close: () => transport.close(),

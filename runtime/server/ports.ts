@@ -16,6 +16,8 @@ import type { FsyncPolicy } from '../storage/wal/wal.ts'
 export interface DataServerPorts {
   /** A clock for leases, in milliseconds that only grow, and the wall clock as of the last `nowMs`. */
   readonly clock: { nowMs(): number; readonly wallMs: number }
+  /** A clock that measures the work of clients, and is read very often. Absent: `clock` does that. */
+  readonly stopwatchMs?: () => number
   readonly timers: Timers
   readonly logger: Logger
   /** Calls `run` once, when everything that arrives at about this moment has arrived, and never at once. */
@@ -128,6 +130,10 @@ export interface Carrier {
   hearAll?(chain: ChainId): void
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
+  /** Stops or resumes reading from a client. Absent: the network cannot hold a sender back. */
+  setPaused?(client: string, isPaused: boolean): void
+  /** Breaks the link with a client that has sent something wrong, or too much. */
+  refuse?(client: string, reason: string): void
   /** Sends everything of this turn now. */
   flush(): void
   setAddress(server: ServerId, address: Address): void

@@ -1,7 +1,7 @@
 /** Runs the cores of replicas in a data server. */
 
 import { type ReplicaStatus, replicaStatus } from '../../chain/configuration.ts'
-import type { Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { DeferredEvent, Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { Procedures } from '../../chain/procedures.ts'
@@ -14,6 +14,7 @@ import type { Addressee, ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport, Replication, ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
+import { entryBytes } from '../../protocol/entry.ts'
 import {
   asEpoch,
   type ChainId,
@@ -31,12 +32,18 @@ import type { Logger } from '../logger.ts'
 import type { DeferredStore } from '../storage/deferred-store.ts'
 import type { ChainLog } from './chain-log.ts'
 import type { LinkShares } from './link-shares.ts'
+import type { Scheduler, WorkQueue } from './scheduler.ts'
+
+/** A new entry is written to the log, sent to the successor, and applied to the store. */
+const ENTRY_COPIES = 3
 
 /** Answers requests that came in by one of the server's doors. */
 export interface Answers {
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /** Returns whether anybody still waits for this answer. */
   isWanted(request: RequestId): boolean
+  /** Returns the queue of the connection that waits for this answer; null: it has gone. */
+  queueOf(request: RequestId): WorkQueue | null
   /** Asks a client to return a delegation. Absent: this door delegates nothing. */
   recall?(holder: Holder, chain: ChainId, key: Key): void
 }
@@ -44,6 +51,7 @@ export interface Answers {
 /** The parts of a data server that its replicas use directly. */
 export interface HostServer {
   readonly turn: { touch(hosted: HostedReplica): void }
+  readonly scheduler: Scheduler
   readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
   /** Takes messages for other servers until the turn ends. */
   readonly peers: { toServer(to: ServerId, chain: ChainId, message: ChainMessage): void }
@@ -161,6 +169,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   }
 
   persist(record: LogRecord): void {
+    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * entryBytes(record.entry))
     this.server.log.append(this.chain, record)
   }
 
@@ -182,6 +191,18 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
 
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
     this.#askersOf(request).reply(request, result)
+  }
+
+  defer(event: DeferredEvent): void {
+    this.later(event.request, () => this.step(event))
+  }
+
+  /** Goes on with a request when the scheduler gives its connection time, unless that has gone by then. */
+  later(request: RequestId, piece: () => void): void {
+    const askers = this.#askersOf(request)
+    askers.queueOf(request)?.add(() => {
+      if (askers.isWanted(request)) piece()
+    })
   }
 
   recall(holder: Holder, key: Key): void {

@@ -13,10 +13,12 @@ import type { Outgoing } from './outgoing.ts'
 import type { DataServerPorts } from './ports.ts'
 import type { Reconfigurations } from './reconfigurations.ts'
 import { type HostedReplica, ReplicaHost } from './replica-host.ts'
+import type { Scheduler } from './scheduler.ts'
 
 interface TurnParts {
   readonly ports: Pick<DataServerPorts, 'atTurnEnd' | 'clock'>
   readonly replicas: HostedReplicas
+  readonly scheduler: Scheduler
   readonly log: ChainLog
   readonly durability: LogDurability
   readonly shares: LinkShares
@@ -55,13 +57,25 @@ export class Turn {
   }
 
   /**
+   * Runs the clients' work that waits, and carries out what the turn has caused. If clients have more work
+   * than time, the messages of replication leave before it, too.
+   */
+  readonly end = (): void => {
+    if (this.#isOver) return
+    const { scheduler } = this.#parts
+    if (scheduler.isBehind && this.#touched.length > 0) this.#carryOut()
+    scheduler.runWaiting()
+    this.#isScheduled = false
+    this.#carryOut()
+    scheduler.endIteration()
+  }
+
+  /**
    * The successor hears of a turn's entries before our disk does, so that its fdatasync runs while ours does
    * (ARCHITECTURE §3.1). An answer to a write never rests on the records of its own turn: the core gives it
    * out once the entry is durable at every member.
    */
-  readonly end = (): void => {
-    if (this.#isOver) return
-    this.#isScheduled = false
+  #carryOut(): void {
     const touched = this.#touched
     this.#touched = []
     const { durability, log, remember, tidyUp } = this.#parts
@@ -79,7 +93,7 @@ export class Turn {
 
   /** Ends this turn at once. No other one follows. */
   endLast(): void {
-    this.end()
+    this.#carryOut()
     this.#isOver = true
   }
 

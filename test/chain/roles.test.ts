@@ -106,9 +106,11 @@ function eventOf(
       const command = { type: 'delete', key: asKey('a'), condition: null } as const
       return { type, request, owner: OPERATORS, identity: null, command }
     }
-    case 'read': {
+    case 'read':
+    case 'cleared-read': {
       const options = { consistency: { type: 'strong' }, atLeast: asSeq(0) } as const
-      return { type, request, command: { type: 'get', keys: [asKey('a')] }, options }
+      const read = { request, command: { type: 'get', keys: [asKey('a')] }, options } as const
+      return type === 'read' ? { type, ...read } : { type, ...read, epoch, isConfirmed: false }
     }
     case 'returned':
       return { type, key: asKey('a'), holder: { client: 'c1', call: 1 } }
@@ -219,6 +221,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   clock: '-',
   tick: '-',
   read: 'answer:NOT_SERVING',
+  'cleared-read': 'answer:NOT_SERVING',
   changes: 'answer:NOT_SERVING',
   write: 'answer:NOT_HEAD',
   durable: '-',
@@ -254,6 +257,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'answer:NOT_SERVING',
+    'cleared-read': 'answer:NOT_SERVING',
     changes: 'answer:NOT_SERVING',
     write: 'answer:NOT_HEAD',
     durable: '-',
@@ -286,6 +290,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'answer:NOT_SERVING',
+    'cleared-read': 'answer:NOT_SERVING',
     changes: 'answer:NOT_SERVING',
     write: 'answer:NOT_HEAD',
     durable: '-',
@@ -318,6 +323,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'version-query:n3',
+    'cleared-read': 'answer:values',
     changes: 'answer:changes',
     write: 'persist:entry append:n2',
     durable: 'append:n2',
@@ -350,6 +356,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'version-query:n3',
+    'cleared-read': 'answer:values',
     changes: 'answer:changes',
     write: 'answer:NOT_HEAD',
     durable: '-',
@@ -382,6 +389,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'answer:values',
+    'cleared-read': 'answer:values',
     changes: 'answer:changes',
     write: 'answer:NOT_HEAD',
     durable: '-',
@@ -414,6 +422,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     clock: '-',
     tick: '-',
     read: 'answer:values',
+    'cleared-read': 'answer:values',
     changes: 'answer:changes',
     write: 'persist:entry',
     durable: 'answer:written persist:commit',

@@ -23,8 +23,12 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/timers.ts': ['two clocks differ by less than {DRIFT_BOUND} %'],
     'protocol/transport.ts': ['more than {queueBytesMax} MiB wait for it'],
     'runtime/coordinator/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
-    'runtime/doors/redis/slice.ts': ['Redis connection after {SLICE_MS} ms'],
     'runtime/server/data-server-options.ts': ['A tick comes every {TICK_MS} ms'],
+    'runtime/server/scheduler.ts': [
+      'a budget of {BUDGET_MS} ms',
+      'runs for {SLICE_MS} ms',
+      'is meant to take at most {PIECE_MS_MAX} ms',
+    ],
     'runtime/storage/lmdb-store.ts': ['batches: {BATCH.bytes} MiB, {BATCH.keys} keys or {BATCH.delayMs} s'],
     'runtime/storage/wal/segments.ts': ['{RESERVE_BYTES} KiB at a time'],
     'runtime/storage/wal/wal.ts': [
@@ -32,7 +36,6 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'below {BLOCKING.bytesMax} KiB and syncs have taken less than {BLOCKING.msMax} ms',
       'segments of {segmentBytesMax} MiB',
     ],
-    'transport/turn-time.ts': ['after {TURN_MS} ms of a turn'],
   },
   'docs/CHANGEFEED.md': {
     'chain/limits.ts': ['changes or {changesPageBytes} MiB)', 'keeps the newest {retainedBytesMax} MiB'],
@@ -146,7 +149,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'one value of up to {bytesBehindWriteMax} KiB',
       'remembers {trackedBytesMax} MiB',
     ],
-    'runtime/doors/redis/slice.ts': ['runs for {SLICE_MS} ms'],
+    'runtime/server/scheduler.ts': ['runs for {SLICE_MS} ms'],
     'runtime/doors/redis/space.ts': ['take at most {COPIED_MAX} members'],
     'runtime/server/data-server-options.ts': ['up to a tick ({TICK_MS} ms) late'],
   },

@@ -10,7 +10,7 @@ test('a primary that has yielded in vain carries out the writes that it held, be
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const star = createPrimaryBackup({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []
-  const out = new Proxy({} as Outbox, { get: () => () => {} })
+  const out = new Proxy({} as Outbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
   const tell = (event: ReplicaEvent) => step(star, event, out)
   const write = (key: string) => {
     const request = written.push(key) as RequestId

@@ -23,9 +23,11 @@ export class Node {
     const { self, store, server } = options
     const flush = store.flush.bind(store)
     store.flush = () => new Promise<void>((resolve) => this.flushes.push(resolve)).then(flush)
+    const queue = server.scheduler.queue()
     const clients: Answers = {
       reply: (request, answer) => this.answers.set(request, answer),
       isWanted: () => true,
+      queueOf: () => queue,
     }
     this.name = self
     this.host = new QuorumHost({

@@ -8,9 +8,7 @@ import { SCAN_COMMANDS } from '../../runtime/doors/redis/commands/scanning.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import type { RedisSession } from '../../runtime/doors/redis/session.ts'
-import { Slice, Slices } from '../../runtime/doors/redis/slice.ts'
 import type { Route } from '../../runtime/doors/redis/topology.ts'
-import { host } from '../support/program-host.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -106,8 +104,8 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
     principal: { ...userNamed('ann'), grants: [{ role: 'read', prefix: asKey('') }] },
     area: '',
     closed: false,
+    queue: { isOver: false },
     door: {
-      slices: new Slices(host.ports),
       proxies: false,
       topology: {
         leadsAny: true,
@@ -124,17 +122,4 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   const keys = SCAN_COMMANDS.find(({ name }) => name === 'keys')
   await keys?.task?.(session as unknown as RedisSession, Args.of(['KEYS', '*']))
   expect(pages).toBe(1)
-})
-
-test('of many long tasks one goes on in each turn', async () => {
-  let resumed = 0
-  const slices = new Slices(host.ports)
-  const tasks = Array.from({ length: 3 }, async () => {
-    await new Slice(slices).pause()
-    resumed++
-  })
-  await new Promise((resolve) => setImmediate(resolve))
-  expect(resumed).toBe(1)
-  await Promise.all(tasks)
-  expect(resumed).toBe(3)
 })

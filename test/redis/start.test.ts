@@ -8,6 +8,7 @@ import { ClusterView } from '../../runtime/server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { host } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
+import { handScheduler } from '../support/scheduler.ts'
 
 const nothing = () => {}
 
@@ -15,6 +16,7 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
   const view = new ClusterView()
   const store: RedisStore = {
     sizeAtHead: () => null,
+    scheduler: handScheduler().scheduler,
     openLane: () => ({ mayFollow: () => false, write: nothing }),
     ...{ id: asServerId('n1'), view, startTurn: nothing, read: nothing, write: nothing, changes: nothing },
     ...{ tellOthers: nothing, onTold: nothing, keyCount: () => null, committed: () => 0 },

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
@@ -20,10 +19,12 @@ class FullSocket extends Duplex {
   setKeepAlive() {}
 }
 
-test('a connection with much to read lets timers and others have their turn', async () => {
-  const hello = encodeFrame(
-    encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens: true, auth: 'none' }),
-  )
+/** Returns the most bodies of 64 KiB that are read in one turn, if each takes so long to handle. */
+async function mostInOneTurn({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
+  let nowMs = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const hello = encodeFrame(encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens, auth: 'none' }))
   const body = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
   const count = 64
   const socket = new FullSocket([hello, ...Array.from({ length: count }, () => body)])
@@ -34,7 +35,12 @@ test('a connection with much to read lets timers and others have their turn', as
       limits: TRANSPORT_LIMITS,
       helloTimeoutMs: 10_000,
       flusher: new TurnFlusher(),
-      receiver: { onBody: () => bodies++ },
+      receiver: {
+        onBody: () => {
+          bodies++
+          nowMs += ms
+        },
+      },
       events: {
         onHello: () => connection.accept('n1', ANYBODY),
         onProof: () => {},
@@ -54,39 +60,14 @@ test('a connection with much to read lets timers and others have their turn', as
     }
     setImmediate(look)
   })
-  expect(inOneTurn).toBeLessThanOrEqual(4)
+  return inOneTurn
+}
+
+test('a connection with much to read lets timers and others have their turn', async () => {
+  expect(await mostInOneTurn({ listens: false, ms: 0 })).toBeLessThanOrEqual(4)
+  expect(await mostInOneTurn({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
 })
 
-test('many slow connections together let timers have their turn, and none is starved or loses a body', async () => {
-  let nowMs = 0
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
-  onTestFinished(() => clock.mockRestore())
-  await nextTurn()
-  const hello = encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens: true, auth: 'none' })
-  const heard = Array.from({ length: 10 }, () => {
-    const bodies: unknown[] = []
-    const socket = new FullSocket([hello, ...[1, 2, 3].map((n) => Uint8Array.of(n))].map(encodeFrame))
-    const connection = new TcpConnection(socket as unknown as Socket, {
-      ...{ limits: TRANSPORT_LIMITS, helloTimeoutMs: 60_000, flusher: new TurnFlusher() },
-      receiver: {
-        onBody: (_, [n]) => {
-          bodies.push(n)
-          nowMs += 30
-        },
-      },
-      events: {
-        onHello: () => connection.accept('n1', ANYBODY),
-        ...{ onProof: () => {}, onProtocolError: expect.unreachable, onClosed: () => {} },
-      },
-    })
-    onTestFinished(() => connection.drop())
-    return bodies
-  })
-  for (let turn = 0; turn < 30; turn++) {
-    const beganMs = nowMs
-    await nextTurn()
-    expect(nowMs - beganMs).toBeLessThanOrEqual(120)
-    if (turn === 12) expect(heard.every(({ length }) => length > 0)).toBe(true)
-  }
-  expect(heard).toEqual(heard.map(() => [1, 2, 3]))
+test('large entries of another server are not cut into many turns, each of which clients may prolong', async () => {
+  expect(await mostInOneTurn({ listens: true, ms: 0.1 })).toBe(64)
 })

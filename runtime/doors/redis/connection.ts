@@ -7,6 +7,7 @@ import type { Principal } from '../../../protocol/access.ts'
 import { remoteText } from '../../../protocol/address.ts'
 import type { HeldBytes } from '../../../transport/held-bytes.ts'
 import { tlsSpeakerIn } from '../../../transport/tls-mistakes.ts'
+import type { WorkQueue } from '../../server/scheduler.ts'
 import { ClientState } from './client-state.ts'
 import { type Command, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
@@ -20,7 +21,6 @@ import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
 import type { Answer, DoorServices, RedisSession, SessionCommand } from './session.ts'
 import { isTask, refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
-import { Slice } from './slice.ts'
 import type { Strangers } from './strangers.ts'
 
 const QUIT_GRACE_MS = 500
@@ -37,7 +37,6 @@ export interface ConnectionDoor extends DoorServices {
   inputBytes: number
   admit(connection: Connection, command: Command, args: Args): void
   takePlace(connection: Connection, principal: Principal | null): boolean
-  wake(connection: Connection): void
   onClosed(connection: Connection): void
   onProtocolError(remote: string, reason: string): void
   onBug(error: unknown): void
@@ -54,6 +53,7 @@ export class Connection extends ClientState implements RedisSession {
   lastActiveMs: number
   readonly multi = new MultiState<SessionCommand>()
   readonly pipeline: Pipeline
+  readonly queue: WorkQueue
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RequestReader(LIMITS)
@@ -66,9 +66,9 @@ export class Connection extends ClientState implements RedisSession {
   #closed = false
   #working = false
   #paused = false
-  /** Limits the time that this connection works before others are served. */
-  readonly #slice: Slice
-  #resting = false
+  /** Whether requests wait for the scheduler. */
+  #isQueued = false
+  #isHungUp = false
   #countedInput = 0
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
@@ -81,17 +81,17 @@ export class Connection extends ClientState implements RedisSession {
     this.#socket = socket
     this.openedMs = door.ports.timers.nowMs()
     this.lastActiveMs = this.openedMs
-    this.#slice = new Slice(door.slices)
+    this.queue = door.store.scheduler.queue(() => this.#work())
     this.#principal = door.access.initial
     this.pipeline = new Pipeline(this, () => {
-      if (!this.#working) door.wake(this)
+      if (!this.#working) this.queue.wake()
     })
     this.remote = remoteText(socket)
     this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
-    socket.on('drain', () => door.wake(this))
+    socket.on('drain', () => this.queue.wake())
     socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
-    socket.on('close', () => this.#onClose())
+    socket.on('close', () => this.#onHangUp())
     this.#expectLogin()
   }
 
@@ -148,8 +148,15 @@ export class Connection extends ClientState implements RedisSession {
     if (mistake !== null) return this.giveUp(mistake)
     this.door.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
-    this.door.store.startTurn()
-    this.work()
+    this.#isQueued = true
+    this.queue.run()
+    if (this.#isQueued) this.#balance()
+  }
+
+  /** A client may send a request and hang up at once. That request still gets its turn. */
+  #onHangUp(): void {
+    this.#isHungUp = true
+    if (!this.#isQueued) this.#onClose()
   }
 
   #onClose(): void {
@@ -165,18 +172,18 @@ export class Connection extends ClientState implements RedisSession {
   }
 
   /** Handles requests and writes replies, as far as possible now. */
-  work(): void {
-    if (this.#closed || this.#working) return
-    if (this.#resting) return this.#balance()
+  #work(): void {
+    if (this.#closed) return
+    this.#isQueued = false
     const { reply } = this.door
     this.#working = true
-    this.#slice.startTurn()
     reply.protocol = this.protocol
     try {
       this.#loop(reply)
     } finally {
       this.#working = false
       this.#flush(reply)
+      if (this.#isHungUp) this.#onClose()
       this.#balance()
     }
   }
@@ -186,7 +193,7 @@ export class Connection extends ClientState implements RedisSession {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
       if (reply.length > LIMITS.flushBytes) this.#flush(reply)
       if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // until `drain`
-      if (this.#slice.isOver) return this.#rest()
+      if (this.queue.isOver) return this.#rest()
       if (this.pipeline.hasMore) continue
       const args = this.#held ?? this.#next()
       if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
@@ -203,11 +210,8 @@ export class Connection extends ClientState implements RedisSession {
 
   /** Lets others be served: a small packet can hold hours of work. */
   #rest(): void {
-    this.#resting = true
-    void this.#slice.pause().then(() => {
-      this.#resting = false
-      this.door.wake(this)
-    })
+    this.#isQueued = true
+    this.queue.wake()
   }
 
   /** Leaves out one reply after CLIENT REPLY SKIP. @returns false if that reply is not known yet. */
@@ -349,7 +353,7 @@ export class Connection extends ClientState implements RedisSession {
     this.#task = true
     const end = (answer: Answer) => {
       this.#answer = answer
-      this.door.wake(this)
+      this.queue.wake()
     }
     task.then(end, (error: unknown) => {
       if (error instanceof ReplyError) end((reply) => this.door.refuse(reply, error.message))
@@ -380,7 +384,7 @@ export class Connection extends ClientState implements RedisSession {
       return this.kill()
     }
     const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
-    const blocked = this.#held !== null || !this.#isIdle || this.#resting || isUnread
+    const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
     const bytesMax = isUnread ? LIMITS.pipelineBytesMax : LIMITS.inputPauseBytes
     const pause = this.#ending || (blocked && bytes > bytesMax)
     if (pause === this.#paused) return

@@ -27,7 +27,6 @@ import { ReplyError, ReplyTooLong } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import { LIMITS, type Settings, settingsOf } from './settings.ts'
-import { Slices } from './slice.ts'
 import { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import { Strangers, type StrangersOptions } from './strangers.ts'
@@ -64,7 +63,6 @@ export interface DoorOptions {
 export class Door implements ConnectionDoor {
   readonly ports: RedisPorts
   readonly host: ProgramHost
-  readonly slices: Slices
   /** The port that clients use. Whoever listens sets it. */
   port = 0
   readonly store: RedisStore
@@ -93,7 +91,6 @@ export class Door implements ConnectionDoor {
   readonly #owners = new Map<Connection, string>()
   readonly #options: DoorOptions
   readonly #connections = new Map<number, Connection>()
-  #woken = new Set<Connection>()
   #nextId = 1
   /** Whether this server has known, at any time, which server serves each slot. */
   #knowsCluster = false
@@ -102,7 +99,6 @@ export class Door implements ConnectionDoor {
     this.#options = options
     this.host = options.programs
     this.ports = options.programs.ports
-    this.slices = new Slices(this.ports)
     this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
     this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
     this.#places = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
@@ -185,23 +181,6 @@ export class Door implements ConnectionDoor {
     this.channels.forget(connection)
     this.tracking.end(connection)
     this.#connections.delete(connection.id)
-    this.#woken.delete(connection)
-  }
-
-  /**
-   * Lets a connection go on after an answer of the store, but later: the store allows no calls from inside.
-   */
-  wake(connection: Connection): void {
-    if (connection.closed) return
-    if (this.#woken.size === 0) this.ports.afterEvent(() => this.#workWoken())
-    this.#woken.add(connection)
-  }
-
-  #workWoken(): void {
-    const woken = this.#woken
-    this.#woken = new Set()
-    this.store.startTurn()
-    for (const connection of woken) connection.work()
   }
 
   /** @throws {ReplyError} the client has to log in first, or may not do this. */

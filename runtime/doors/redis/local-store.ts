@@ -11,6 +11,7 @@ import type {
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
 import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
 import { LocalLane } from './write-lane.ts'
 
@@ -27,6 +28,10 @@ export class LocalStore implements RedisStore {
 
   get view(): ClusterView {
     return this.#server.view
+  }
+
+  get scheduler(): Scheduler {
+    return this.#server.scheduler
   }
 
   startTurn(): void {

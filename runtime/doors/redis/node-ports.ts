@@ -7,7 +7,6 @@ import type { ProcessFacts, RedisPorts } from './ports.ts'
 /** The world of this very process. */
 export const nodeRedisPorts: RedisPorts = {
   ...nodeLoop,
-  afterEvent: (run) => queueMicrotask(run),
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),
   cpuMs: () => threadTimeMs(),

@@ -7,8 +7,6 @@ import type { EventLoop } from '../../../protocol/timers.ts'
 import type { ScriptTimer } from './lua/script-timer.ts'
 
 export interface RedisPorts extends EventLoop {
-  /** Calls `run` as soon as the present event has been handled, as `queueMicrotask` does. */
-  afterEvent(run: () => void): void
   readonly rng: Rng
   /** Returns bytes that nobody can guess. */
   randomBytes(count: number): Uint8Array

@@ -22,6 +22,7 @@ import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOf } from '../../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
 import type { RedisPorts } from './ports.ts'
 import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
 import { isElsewhere, ProxyLane } from './write-lane.ts'
@@ -61,6 +62,10 @@ export class ProxyStore implements RedisStore {
 
   get view(): ClusterView {
     return this.#local.view
+  }
+
+  get scheduler(): Scheduler {
+    return this.#local.scheduler
   }
 
   startTurn(): void {

@@ -4,6 +4,7 @@ import type { Principal } from '../../../protocol/access.ts'
 import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
 import type { ProgramEffects, Watched } from '../../../protocol/programs.ts'
+import type { WorkQueue } from '../../server/scheduler.ts'
 import type { Access } from './access.ts'
 import type { Channels } from './channels.ts'
 import type { ClientState } from './client-state.ts'
@@ -17,7 +18,6 @@ import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Settings } from './settings.ts'
-import type { Slices } from './slice.ts'
 import type { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
 import type { Route, Topology } from './topology.ts'
@@ -70,6 +70,8 @@ export interface RedisSession extends ClientState {
   readonly multi: MultiState<SessionCommand>
   readonly pipeline: { addTransaction(transaction: Transaction): void }
   readonly door: DoorServices
+  /** Gives this connection its share of the server's time. */
+  readonly queue: WorkQueue
   /** Switches replies on or off, as CLIENT REPLY asks for. */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void
   /** Returns to the state of a new connection. */
@@ -83,7 +85,6 @@ export interface RedisSession extends ClientState {
 export interface DoorServices {
   readonly ports: RedisPorts
   readonly host: ProgramHost
-  readonly slices: Slices
   readonly store: RedisStore
   readonly topology: Topology
   readonly access: Access

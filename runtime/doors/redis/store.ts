@@ -10,6 +10,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
 
 export type ReadDone = (result: ReadResult | Failure) => void
 export type WriteDone = (result: WriteResult | Failure) => void
@@ -26,7 +27,8 @@ export interface WriteLane {
 export interface RedisStore {
   readonly id: ServerId
   readonly view: ClusterView
-  /** Tells the replicas the time. Call it once before handling requests that have arrived together. */
+  readonly scheduler: Scheduler
+  /** Tells the replicas the time. The scheduler does that for the work that it runs. */
   startTurn(): void
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void
   /** Makes a write that keeps no order with any other. */

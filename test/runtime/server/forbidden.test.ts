@@ -85,6 +85,15 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
 
+/** Gives the replica all requests that wait for the scheduler, without a turn in which anything commits. */
+function takeAllRequests(): void {
+  const { scheduler } = solo.server
+  do {
+    scheduler.runWaiting()
+    scheduler.endIteration()
+  } while (scheduler.isBehind)
+}
+
 test('a user who lets very much wait leaves room for others, and all of it when he goes', async () => {
   const chain = asChainId('c0')
   const after = solo.server.replica(chain)?.log.commit ?? null
@@ -98,6 +107,7 @@ test('a user who lets very much wait leaves room for others, and all of it when 
     )
     solo.server.incoming.onBatch(client, { type: 'client', messages }, ann)
   }
+  takeAllRequests()
   expect(waiting()).toBe(16_384)
   for (const client of ['client-a', 'client-b']) solo.server.onDown(client)
   await expect.poll(() => waiting()).toBe(0)
@@ -116,11 +126,13 @@ test('a user who writes as much as he can leaves room for the writes of others',
   ] as const) {
     const messages = Array.from({ length: count }, (_, call) => put(call, key, bytes))
     solo.server.incoming.onBatch('client-a', { type: 'client', messages }, ann)
+    takeAllRequests()
     solo.server.incoming.onBatch(
       'client-m',
       { type: 'client', messages: [put(1, `orders/${bytes}`, 1)] },
       MEMBER,
     )
+    takeAllRequests()
     expect(solo.server.replica(chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
     solo.server.onDown('client-a')
   }

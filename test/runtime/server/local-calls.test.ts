@@ -6,6 +6,7 @@ import { ClusterView } from '../../../runtime/server/cluster-view.ts'
 import { LocalCalls } from '../../../runtime/server/local-calls.ts'
 import type { HostedReplica } from '../../../runtime/server/replica-host.ts'
 import { fakeChain } from '../../support/fake-server.ts'
+import { handScheduler } from '../../support/scheduler.ts'
 
 test('a caller who is sent elsewhere finds the new map, also if only the replica has heard of it', () => {
   const before = fakeChain({ chain: 'c0', servers: ['n1'] })
@@ -16,7 +17,11 @@ test('a caller who is sent elsewhere finds the new map, also if only the replica
     if (event.type === 'write')
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
-  const calls = new LocalCalls(new Map([[before.chain, { config: after, step } as HostedReplica]]), view)
+  const calls = new LocalCalls(
+    new Map([[before.chain, { config: after, step } as HostedReplica]]),
+    view,
+    handScheduler().scheduler,
+  )
   const maps: unknown[] = []
   calls.write(before.chain, { type: 'increment', key: asKey('k'), by: 1 }, () => maps.push(view.map.chains))
   expect(maps).toEqual([[after]])

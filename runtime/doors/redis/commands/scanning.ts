@@ -12,7 +12,6 @@ import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
-import { Slice } from '../slice.ts'
 import type { Route } from '../topology.ts'
 
 const PAGE_KEYS = 1000
@@ -94,11 +93,10 @@ async function* everyKey(
   prefix: string,
   routes: readonly Route[] = scannedRoutes(session),
 ): AsyncGenerator<Key> {
-  const slice = new Slice(session.door.slices)
   for (const route of routes) {
     let after: Key | null = null
     for (let more = true; more; ) {
-      if (slice.isOver) await slice.pause()
+      if (session.queue.isOver) await session.queue.pause()
       if (session.closed) return
       const page: Page = await pageOf(session, route, after, { prefix, limit: PAGE_KEYS })
       yield* page.keys
@@ -112,11 +110,10 @@ const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.leng
 
 async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
-  const slice = new Slice(session.door.slices)
   const found: string[] = []
   let bytes = 0
   for await (const key of everyKey(session, prefixOf(pattern))) {
-    if (slice.isOver) await slice.pause()
+    if (session.queue.isOver) await session.queue.pause()
     const name = nameOf(session, key)
     if (!matchesGlob(pattern, name) || !maySee(session.principal, key)) continue
     found.push(name)
@@ -154,14 +151,13 @@ async function findAnchor(
   anchor: number,
 ): Promise<ScanPlace | null> {
   const { chain } = start
-  const slice = new Slice(session.door.slices)
   let { after } = start
   // The key is nearly always close, so begin with a short page.
   for (let limit = 32, more = true; more; limit = Math.min(2 * limit, PAGE_KEYS)) {
     const page: Page = await pageOf(session, start, after, { prefix: NO_PREFIX, limit })
     for (const key of page.keys) {
       if (anchorOf(chain, key) === anchor) return { chain, after }
-      if (slice.isOver) await slice.pause()
+      if (session.queue.isOver) await session.queue.pause()
       after = key
     }
     more = page.more && page.keys.length > 0
@@ -208,14 +204,13 @@ async function scan(session: RedisSession, args: Args): Promise<Answer> {
   const place = await placeOf(session, starts, { cursor, cursors })
   if (place === null) return sayPage('0', [])
   const { keys, types, next } = await someKeys(session, place, Math.min(count, PAGE_KEYS))
-  const slice = new Slice(session.door.slices)
   const shown: string[] = []
   for (const key of keys) {
     const name = nameOf(session, key)
     const isWanted = type === null || type === (types.get(key) ?? 'string')
     if (isWanted && (pattern === null || matchesGlob(pattern, name)) && maySee(principal, key))
       shown.push(name)
-    if (slice.isOver) await slice.pause()
+    if (session.queue.isOver) await session.queue.pause()
   }
   const following = starts[starts.findIndex(({ chain }) => chain === place.chain) + 1]
   const goesOn = next === null ? following : { chain: place.chain, after: keys.at(-1) ?? null }

@@ -1,0 +1,247 @@
+/**
+ * Shares the event loop of a data server between its clients, of every protocol (ARCHITECTURE §8).
+ *
+ * Each connection has a `WorkQueue`. All queues together get a budget in each iteration of the event loop.
+ * Replication, leases and timers do not pass through here, so they wait for one budget and one piece at most.
+ * The queue that has used the least time goes first: this is start-time fair queueing (Goyal, Vin and Cheng,
+ * 1996). The cost of a piece is not known before it runs, so it is measured.
+ */
+
+/** Clients begin no more work after this much of an iteration. */
+const BUDGET_MS = 20
+/** A queue begins no more pieces after it has run for this long. */
+const SLICE_MS = 5
+/** No piece of work may take longer. Its own limits must see to that, because nothing interrupts it here. */
+export const PIECE_MS_MAX = 100
+/** A queue that has been quiet goes before the busy ones until it has used this much. */
+const CREDIT_MS = 10
+/** Bytes that the end of an iteration encodes, checksums and writes in a millisecond; a cautious estimate. */
+const BYTES_PER_MS = 256 * 1024
+
+export interface SchedulerPorts {
+  /** Reads a clock in milliseconds that only grow. */
+  readonly nowMs: () => number
+  /** Asks for one call of `runWaiting` and then `endIteration`, when this iteration ends. */
+  readonly needsEnd: () => void
+  /** Is called before a queue runs. Its requests may have waited, so the replicas must be told the time. */
+  readonly beforeWork: () => void
+}
+
+/** The work of one connection, or of one background task. */
+export interface WorkQueue {
+  /** Whether the caller must stop and let others work. Ask this between any two pieces. */
+  readonly isOver: boolean
+  /** Runs the queue now if the budget allows it and nobody waits. Otherwise this is `wake`. */
+  run(): void
+  /** Lets the queue run later, never inside this call. */
+  wake(): void
+  /** Adds one piece, and wakes the queue. Pieces run in their order, and before the queue's own `work`. */
+  add(piece: () => void): void
+  /** Waits for the next slice, in an asynchronous task: `if (queue.isOver) await queue.pause()`. */
+  pause(): Promise<void>
+}
+
+export class Scheduler {
+  readonly #ports: SchedulerPorts
+  /** The queues that have work. The last one is next. */
+  readonly #waiting: Queue[] = []
+  #current: Queue | null = null
+  /** The time that a queue would have used so far if it had always been busy. */
+  #virtualMs = 0
+  /** Work that was counted by `spend`. */
+  #countedMs = 0
+  /** When the budget of this iteration ends; null: no client has worked in it yet. */
+  #budgetEndMs: number | null = null
+  #isBehind = false
+
+  constructor(ports: SchedulerPorts) {
+    this.#ports = ports
+  }
+
+  /** @param work - handles the input of a connection until `isOver`. If some is left, it calls `wake`. */
+  queue(work: () => void = () => {}): WorkQueue {
+    return new Queue(this.#forQueues, work, this.#virtualMs)
+  }
+
+  /** The queue that is running; null outside of client work. */
+  get current(): WorkQueue | null {
+    return this.#current
+  }
+
+  /** Whether the last iteration has left work undone. */
+  get isBehind(): boolean {
+    return this.#isBehind
+  }
+
+  /** Counts bytes that the running queue leaves for the end of the iteration, such as entries or replies. */
+  spendBytes(bytes: number): void {
+    if (this.#current !== null) this.#countedMs += bytes / BYTES_PER_MS
+  }
+
+  /** Runs queues while the budget lasts. The first one of an iteration always runs. */
+  runWaiting(): void {
+    for (let next = this.#waiting.at(-1); next !== undefined; next = this.#waiting.at(-1)) {
+      const nowMs = this.#nowMs()
+      if (!this.#hasTimeFor(next, nowMs)) return
+      this.#waiting.pop()
+      next.isWaiting = false
+      this.#serve(next, nowMs)
+    }
+  }
+
+  /** Renews the budget. */
+  endIteration(): void {
+    this.#budgetEndMs = null
+    this.#isBehind = this.#waiting.length > 0
+    if (this.#isBehind) this.#ports.needsEnd()
+  }
+
+  #nowMs(): number {
+    return this.#ports.nowMs() + this.#countedMs
+  }
+
+  /** A queue whose last piece was long gets an iteration of its own, so the answers to others leave first. */
+  #hasTimeFor(queue: Queue, nowMs: number): boolean {
+    return this.#budgetEndMs === null || nowMs + queue.lastRunMs < this.#budgetEndMs
+  }
+
+  #serve(queue: Queue, beganMs: number): void {
+    if (this.#budgetEndMs === null) {
+      this.#budgetEndMs = beganMs + BUDGET_MS
+      this.#ports.needsEnd()
+    }
+    this.#virtualMs = Math.max(this.#virtualMs, queue.usedMs)
+    queue.sliceEndMs = beganMs + SLICE_MS
+    this.#current = queue
+    try {
+      this.#ports.beforeWork()
+      queue.serve()
+    } finally {
+      this.#current = null
+    }
+    queue.lastRunMs = this.#nowMs() - beganMs
+    queue.usedMs += queue.lastRunMs
+    const shareMs = queue.lastRunMs / (this.#waiting.length + 1)
+    if (queue.hasWork) this.#enqueue(queue)
+    // The virtual time does not pass a queue that waits, or quiet queues would lose their lead over it.
+    const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
+    if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
+  }
+
+  /** Puts a queue behind all that have used no more time than it has. */
+  #enqueue(queue: Queue): void {
+    if (queue.isWaiting || queue === this.#current) return
+    queue.isWaiting = true
+    this.#limitCredit(queue)
+    let [low, high] = [0, this.#waiting.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#waiting[middle] as Queue).usedMs > queue.usedMs) low = middle + 1
+      else high = middle
+    }
+    this.#waiting.splice(low, 0, queue)
+    this.#ports.needsEnd()
+  }
+
+  #limitCredit(queue: Queue): void {
+    queue.usedMs = Math.max(queue.usedMs, this.#virtualMs - CREDIT_MS)
+  }
+
+  readonly #forQueues: QueueOwner = {
+    nowMs: () => this.#nowMs(),
+    enqueue: (queue) => this.#enqueue(queue),
+    runOrEnqueue: (queue) => {
+      if (this.#current !== null || this.#waiting.length > 0) return this.#enqueue(queue)
+      const nowMs = this.#nowMs()
+      if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueue(queue)
+      this.#limitCredit(queue)
+      this.#serve(queue, nowMs)
+    },
+    spend: (ms) => {
+      this.#countedMs += ms
+    },
+  }
+}
+
+/** The parts of the scheduler that only its queues use. */
+interface QueueOwner {
+  nowMs(): number
+  enqueue(queue: Queue): void
+  runOrEnqueue(queue: Queue): void
+  spend(ms: number): void
+}
+
+class Queue implements WorkQueue {
+  /** The time that it has used, on the scale of the scheduler's virtual time. */
+  usedMs: number
+  lastRunMs = 0
+  sliceEndMs = 0
+  isWaiting = false
+  readonly #owner: QueueOwner
+  readonly #work: () => void
+  #isWoken = false
+  #pieces: (() => void)[] = []
+  /** The index of the first piece that has not run. */
+  #next = 0
+
+  constructor(owner: QueueOwner, work: () => void, usedMs: number) {
+    this.#owner = owner
+    this.#work = work
+    this.usedMs = usedMs
+  }
+
+  get hasWork(): boolean {
+    return this.#isWoken || this.#pieces.length > 0
+  }
+
+  get isOver(): boolean {
+    return this.#owner.nowMs() >= this.sliceEndMs
+  }
+
+  run(): void {
+    this.#isWoken = true
+    this.#owner.runOrEnqueue(this)
+  }
+
+  wake(): void {
+    this.#isWoken = true
+    this.#owner.enqueue(this)
+  }
+
+  add(piece: () => void): void {
+    this.#pieces.push(piece)
+    this.#owner.enqueue(this)
+  }
+
+  async pause(): Promise<void> {
+    await new Promise<void>((resolve) =>
+      this.add(() => {
+        // The task goes on after the scheduler has returned, so it pays for its slice in advance.
+        this.#owner.spend(SLICE_MS)
+        resolve()
+      }),
+    )
+    this.sliceEndMs = this.#owner.nowMs() + SLICE_MS
+  }
+
+  serve(): void {
+    if (this.#pieces.length > 0 && !this.#runPieces()) return
+    if (!this.#isWoken) return
+    this.#isWoken = false
+    this.#work()
+  }
+
+  /** @returns whether time is left. */
+  #runPieces(): boolean {
+    let isOver = false
+    while (this.#next < this.#pieces.length && !isOver) {
+      this.#pieces[this.#next++]?.()
+      isOver = this.isOver
+    }
+    if (2 * this.#next >= this.#pieces.length) {
+      this.#pieces = this.#pieces.slice(this.#next)
+      this.#next = 0
+    }
+    return !isOver
+  }
+}
