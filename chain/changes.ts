@@ -208,9 +208,19 @@ export function giveUpChanges(replica: Replica, out: Outbox): void {
   const isOver = (waiting: WaitingChanges) => isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
   replica.waitingChanges = waitingChanges.filter((waiting) => !isOver(waiting))
-  for (const waiting of waitingChanges)
-    if (isLate(waiting))
-      reply(replica, waiting.request, { type: 'changes', changes: [], next: waiting.after }, out)
+  for (const waiting of waitingChanges) if (isLate(waiting)) endWait(replica, waiting, out)
+}
+
+/**
+ * Says that nothing has changed. A replica that has neither a lease nor any new entry cannot know that: the
+ * chain may have gone on without it. It sends the asker to another replica, and so to a newer map.
+ */
+function endWait(replica: Replica, { request, command, after }: WaitingChanges, out: Outbox): void {
+  const hasAdvanced = command.after !== null && after.seq > positionAt(replica, command.after).seq
+  if (hasAdvanced || leaseLives(replica))
+    return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
+  const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
+  out.reply(request, failure('NOT_SERVING', message))
 }
 
 /** The answer of a server that keeps its copies alike by another protocol than the chain's. */

@@ -17,7 +17,7 @@ import type { ClearedRead, Holder, Outbox } from './events.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
-import { type Answerable, ownKeys, versionToRead } from './slot-owner.ts'
+import { type Answerable, ownKeyCount, ownKeys, versionToRead } from './slot-owner.ts'
 import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
 
 /** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
@@ -75,6 +75,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     bytesMax: replica.limits.pageBytesMax,
     isOwn: ownKeys(replica),
   })
+  const keyCount = prefix === '' ? ownKeyCount(replica) : null
   out.reply(request, {
     type: 'page',
     keys: items.map((item) => item.key),
@@ -82,6 +83,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     more,
     committed: true,
     at,
+    ...(keyCount !== null && { keyCount }),
   })
 }
 

@@ -11,7 +11,7 @@ import { rangesHave, rangesWithout, slotOf } from '../protocol/slots.ts'
 import type { ClientRead, ClientRequest, Outbox } from './events.ts'
 import { park, parkEarly, parkUnconfirmed } from './parked.ts'
 import { failure } from './refusals.ts'
-import { GIVEN_KEY, type GivenUp, recordOf, slotOfStored } from './slot-records.ts'
+import { GIVEN_KEY, type GivenUp, recordOf, STATE_KEY, slotOfStored, slotStateOf } from './slot-records.ts'
 import type { Replica } from './state.ts'
 import { committedVersion } from './version-clock.ts'
 
@@ -132,4 +132,11 @@ export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
     const slot = slotOfStored(key)
     return slot === null || rangesHave(slots, slot)
   }
+}
+
+/** Counts the committed keys in this chain's slots. Null: a move has left other keys, whose number is unknown. */
+export function ownKeyCount({ config, store }: Replica): number | null {
+  if (config === null || !hasMoves(config)) return store.keyCount
+  const { copy, swept } = slotStateOf(store.get(STATE_KEY))
+  return swept === lastMoveOf(config) ? store.keyCount - (copy?.keys ?? 0) : null
 }

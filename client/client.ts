@@ -36,7 +36,8 @@ import type {
 import { type ScriptValue, scriptValueOf } from './replies.ts'
 import { numberOf, outcomeOf, readsOf, transactionOutcomeOf, valuesOf, versionOf } from './results.ts'
 import { scanAll } from './scan.ts'
-import type { ScanItem, StoredValue } from './stored-value.ts'
+import { sleep } from './sleep.ts'
+import { ScanItem, type StoredValue } from './stored-value.ts'
 import { toTransaction } from './transaction.ts'
 import { Watch } from './watch.ts'
 
@@ -44,9 +45,6 @@ const NO_OPTIONS = {}
 const PAGE_SIZE = 256
 /** Pause before a chain that could not be asked is asked again. */
 const WATCH_PAUSE_MS = 100
-/** Time between two looks at the map while slots move. */
-const MOVE_PAUSE_MS = 20
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
  * A connection to a store. Operations may be issued without waiting for earlier ones; those of one turn of
@@ -413,12 +411,13 @@ export class Client {
       throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
     }
     const from = toPrefix(prefix)
-    yield* scanAll(
+    const scan = scanAll(
       this.#engine,
       (chain, after, lastMove) =>
         this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
-      { pause: () => pause(MOVE_PAUSE_MS), patienceMs: this.#calls.timeoutOf(options) },
+      { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
     )
+    for await (const { key, value, committed } of scan) yield new ScanItem(key, value, committed)
   }
 
   /**
@@ -460,7 +459,7 @@ export class Client {
         return this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: PAGE_SIZE, lastMove }, how)
       },
       readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, how),
-      pause: () => pause(WATCH_PAUSE_MS),
+      pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
     })
   }
 

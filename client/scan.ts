@@ -1,10 +1,22 @@
-import type { ReadResult } from '../protocol/commands.ts'
+/** The scan over several chains, for the native client and for the Redis listener. */
+import type { ReadResult, Versioned } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key } from '../protocol/ids.ts'
-import { ScanItem } from './stored-value.ts'
+import type { Timers } from '../protocol/timers.ts'
+import { sleep } from './sleep.ts'
 
 /** Reads one page of one chain: what follows `after`. */
 export type ReadPage = (chain: ChainId, after: Key | null) => Promise<ReadResult>
+
+export interface Scanned {
+  readonly chain: ChainId
+  readonly key: Key
+  readonly value: Versioned
+  readonly committed: boolean
+}
+
+/** Pause before a scan asks again by a newer map. */
+const MOVE_PAUSE_MS = 20
 
 type Page = ReadResult & { type: 'page' }
 
@@ -45,18 +57,13 @@ class Cursor {
     }
   }
 
-  take(): Taken | null {
+  take(): Scanned | null {
     const { key } = this
     const value = this.#page?.values[this.#at]
     if (key === null || value === undefined) return null
     this.#at++
-    return { key, item: new ScanItem(key, value, this.#page?.committed ?? false) }
+    return { chain: this.#chain, key, value, committed: this.#page?.committed ?? false }
   }
-}
-
-interface Taken {
-  readonly key: Key
-  readonly item: ScanItem
 }
 
 /**
@@ -68,7 +75,7 @@ async function* mergeScans(
   chains: readonly ChainId[],
   readPage: ReadPage,
   from: Key | null = null,
-): AsyncGenerator<Taken, void, void> {
+): AsyncGenerator<Scanned, void, void> {
   const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
   await Promise.all(cursors.map((cursor) => cursor.fill()))
   for (;;) {
@@ -96,32 +103,33 @@ export interface ScanMap {
  * chain refuses it if its slots have changed since. The scan then goes on by the next map, after the last key
  * that it has shown. Otherwise it would miss keys that went to a chain that it had read already.
  *
- * @param options.pause - returns once a newer map may be there.
+ * @param options.from - begins after this key. Default: with the first one.
  * @param options.patienceMs - the scan fails after it was refused for so long.
  */
 export async function* scanAll(
   map: ScanMap,
   readPage: (chain: ChainId, after: Key | null, lastMove: number) => Promise<ReadResult>,
-  { pause, patienceMs }: { readonly pause: () => Promise<void>; readonly patienceMs: number },
-): AsyncGenerator<ScanItem, void, void> {
-  let after: Key | null = null
+  options: { readonly timers: Timers; readonly patienceMs: number; readonly from?: Key | null },
+): AsyncGenerator<Scanned, void, void> {
+  const { timers, patienceMs } = options
+  let after = options.from ?? null
   let refusedSinceMs: number | null = null
   for (;;) {
     const chains = map.chains.filter((chain) => map.endOf(chain) === null)
     const moves = new Map(chains.map((chain) => [chain, map.lastMoveOf(chain)]))
     const read: ReadPage = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
     try {
-      for await (const { key, item } of mergeScans([...moves.keys()], read, after)) {
-        after = key
+      for await (const item of mergeScans(chains, read, after)) {
+        after = item.key
         refusedSinceMs = null
         yield item
       }
       return
     } catch (error) {
-      refusedSinceMs ??= performance.now()
+      refusedSinceMs ??= timers.nowMs()
       const isMoved = error instanceof StoreError && error.code === 'WRONG_CHAIN'
-      if (!isMoved || performance.now() - refusedSinceMs > patienceMs) throw error
-      await pause()
+      if (!isMoved || timers.nowMs() - refusedSinceMs > patienceMs) throw error
+      await sleep(timers, MOVE_PAUSE_MS)
     }
   }
 }

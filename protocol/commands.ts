@@ -260,6 +260,11 @@ export type ReadResult =
       readonly more: boolean
       readonly committed: boolean
       readonly at: Seq
+      /**
+       * The number of the chain's keys at that commit point. Only a strong scan without a prefix is told it,
+       * and only if the replica knows it: it does not while it deletes what a move of slots has left.
+       */
+      readonly keyCount?: number
     }
 
 /** An error as it travels. The code decides, and the message explains. */

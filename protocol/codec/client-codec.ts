@@ -371,6 +371,8 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     to.count(result.at)
     to.flag(result.committed)
     to.flag(result.more)
+    to.flag(result.keyCount !== undefined)
+    if (result.keyCount !== undefined) to.count(result.keyCount)
     to.list(result.keys, writeKey)
     for (const value of result.values) writePresent(to, value)
     return
@@ -454,8 +456,9 @@ function readServerMessage(reader: FieldReader): ServerMessage {
 
 function readPage(reader: FieldReader): ReadResult {
   const [at, committed, more] = [asSeq(reader.count()), reader.flag(), reader.flag()]
+  const counted = reader.flag() ? { keyCount: reader.count() } : null
   const keys = reader.list(readKey)
-  return { type: 'page', keys, values: keys.map(() => readPresent(reader)), more, committed, at }
+  return { type: 'page', keys, values: keys.map(() => readPresent(reader)), more, committed, at, ...counted }
 }
 
 function readFailure(reader: FieldReader): Failure {

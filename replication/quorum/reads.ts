@@ -140,7 +140,9 @@ export class QuorumReads {
         limit,
         bytesMax: this.#limits.pageBytesMax,
       })
-      return { type: 'page', keys: items.map(({ key }) => key), values: items, more, committed: true, at }
+      const keys = items.map(({ key }) => key)
+      const counted = prefix === '' ? { keyCount: store.keyCount } : null
+      return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
     if (command.type === 'call') return answerCall(command, this.#quorumHost, at)
     const values: (Versioned | null)[] = []

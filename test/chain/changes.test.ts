@@ -218,9 +218,22 @@ test('a position of a log that was set back since, by a restore or a reset, is l
     '2by next 2',
     'POSITION_LOST',
   ])
+  one.lease(2000)
   one.clock(1000)
   one.tick()
   expect([withoutLease, held].map(one.shown)).toEqual(['next 3', 'next 2'])
+})
+
+test('a replica without a lease does not say that nothing has changed', () => {
+  const one = soleMember()
+  one.lease(1500)
+  const answerAt = (nowMs: number) => {
+    const request = one.changes(0)
+    one.clock(nowMs)
+    one.tick()
+    return one.shown(request)
+  }
+  expect([answerAt(1000), answerAt(2000)]).toEqual(['next 0', 'NOT_SERVING'])
 })
 
 const silent: Outbox = {

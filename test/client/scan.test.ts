@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { nodeTimers } from '../../client/node-timers.ts'
 import { scanAll } from '../../client/scan.ts'
 import type { ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
@@ -16,6 +17,7 @@ test('a scan shows each key once while keys move to a chain that it has read alr
   let lastMove = 0
   let known = 0
   const readPage = async (chain: ChainId, after: Key | null, asked: number): Promise<ReadResult> => {
+    known = lastMove // a refusal brings the newer map
     if (asked !== lastMove) throw new StoreError('WRONG_CHAIN', 'moved')
     const rest = (held.get(chain) ?? []).filter((key) => after === null || key > after)
     const page = rest.slice(0, 4)
@@ -23,12 +25,9 @@ test('a scan shows each key once while keys move to a chain that it has read alr
     return { type: 'page', keys: page, values: page.map(() => NOTHING), more, committed: true, at: asSeq(1) }
   }
   const map = { chains: [C0, C1], lastMoveOf: () => known, endOf: () => null }
-  const pause = async () => {
-    known = lastMove
-  }
   const shown: Key[] = []
-  for await (const { key } of scanAll(map, readPage, { pause, patienceMs: 1_000 })) {
-    shown.push(asKey(key))
+  for await (const { key } of scanAll(map, readPage, { timers: nodeTimers, patienceMs: 1_000 })) {
+    shown.push(key)
     if (shown.length !== 5) continue
     held.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))
     lastMove = 1

@@ -1,7 +1,8 @@
 /** Watches beside a chain c1 that has given its slots to c0 at version 20. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Watch } from '../../client/watch.ts'
+import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
@@ -61,4 +62,24 @@ test('a watch that has missed changes of a removed chain says so', async () => {
 test('a snapshot that lacks the keys of moved slots says so', async () => {
   await expect(watchOf({ pageAt: 22 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
   expect((await watchOf({ pageAt: 19 }).next()).value?.key).toBe('k')
+})
+
+test('a chain that a running watch first sees after a refusal is read from its first entry', async () => {
+  const map = { chains: [C0], lastMoveOf: () => 0, endOf: () => null }
+  const watch = new Watch([{ chain: C0, fromSeq: 1, snapshot: false }], {
+    prefix: asKey(''),
+    map,
+    askChanges: async (chain, { after }) => {
+      await nextTurn()
+      if (chain === C1) return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: at(31) }
+      if (map.chains.length > 1) return { type: 'changes', changes: [], next: at(1) }
+      map.chains = [C0, C1]
+      throw new StoreError('WRONG_CHAIN', 'no replica of c0 is here')
+    },
+    readPage: () => expect.fail('there is no snapshot'),
+    readMembers: async function* () {},
+    pause: () => nextTurn(),
+  })
+  onTestFinished(() => watch.close())
+  expect((await watch.next()).value?.key).toBe('k')
 })

@@ -39,7 +39,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
   },
   'docs/CHANGEFEED.md': {
     'chain/limits.ts': ['changes or {changesPageBytes} MiB)', 'keeps the newest {retainedBytesMax} MiB'],
-    'client/watch.ts': ['a page ({PAGE_CHANGES} changes'],
+    'client/chain-feed.ts': ['a page ({PAGE_CHANGES} changes'],
   },
   'docs/COORDINATOR.md': {
     'coordinator/raft/limits.ts': [

@@ -126,11 +126,17 @@ const readResult: Arbitrary<ReadResult> = one<ReadResult>(
     .record({
       type: kind('page'),
       items: listOf(fc.tuple(key, versioned)),
+      counted: fc.option(fc.record({ keyCount: fc.nat() })),
       more: fc.boolean(),
       committed: fc.boolean(),
       at: seq,
     })
-    .map(({ items, ...page }) => ({ ...page, keys: items.map(([k]) => k), values: items.map(([, v]) => v) })),
+    .map(({ items, counted, ...page }) => ({
+      ...page,
+      ...counted,
+      keys: items.map(([k]) => k),
+      values: items.map(([, v]) => v),
+    })),
 )
 
 const slots = listOf(fc.tuple(fc.nat(8000), fc.integer({ min: 8000, max: 16_383 })))

@@ -1,0 +1,161 @@
+/**
+ * The changes of several chains as one feed, in which those of a key stay in their order when its slot moves.
+ * A native client's `watch` and the Redis listener both read the changes through it.
+ */
+import { ERRORS, StoreError } from '../protocol/errors.ts'
+import type { ChainId } from '../protocol/ids.ts'
+import {
+  ChainFeed,
+  type ChainFeedPorts,
+  type FeedItem,
+  type FeedPorts,
+  type FeedStart,
+} from './chain-feed.ts'
+
+export interface ChangeFeedPorts extends FeedPorts {
+  /**
+   * Called when slots leave for a chain that is neither followed nor in the map. Default: that chain is
+   * followed from its first entry.
+   */
+  onUnknownChain?(from: ChainId, to: ChainId): void
+}
+
+export class ChangeFeed {
+  #feeds: ChainFeed[] = []
+  readonly #ports: ChainFeedPorts
+  readonly #snapshot: boolean
+  #turn = 0
+  #error: unknown = null
+  #closed = false
+  #wakers: (() => void)[] = []
+
+  constructor(starts: readonly FeedStart[], ports: ChangeFeedPorts) {
+    const { onUnknownChain = (_, to) => this.addNew(to) } = ports
+    this.#ports = {
+      ...ports,
+      onSlotsLeft: (from, to) => {
+        if (ports.map.chains.includes(to)) this.addNew(to)
+        else if (!this.has(to)) onUnknownChain(from, to)
+      },
+      hasShown: (chain, upTo) => this.#find(chain)?.hasShown(upTo) ?? true,
+    }
+    this.#snapshot = starts.some(({ snapshot }) => snapshot)
+    for (const start of starts) this.add(start)
+  }
+
+  has(chain: ChainId): boolean {
+    return this.#find(chain) !== undefined
+  }
+
+  /** Follows a chain, unless it is followed already. */
+  add(start: FeedStart): void {
+    if (this.has(start.chain)) return
+    const feed = new ChainFeed(start, this.#ports)
+    this.#feeds.push(feed)
+    this.#ask(feed)
+  }
+
+  /** Follows a chain that was created after this feed began, so that all of its changes are new. */
+  addNew(chain: ChainId): void {
+    this.add({ chain, fromSeq: 1, snapshot: false })
+  }
+
+  remove(chain: ChainId): void {
+    this.#feeds = this.#feeds.filter((feed) => feed.chain !== chain)
+  }
+
+  /** Whether all changes of a followed chain up to this seq have been taken. */
+  hasShown(chain: ChainId, upTo: number): boolean {
+    return this.#find(chain)?.hasShown(upTo) ?? false
+  }
+
+  /** Resolves once the feed has a position in every chain. */
+  async ready(): Promise<void> {
+    while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.begun))
+      await this.#news()
+    if (this.#error !== null) throw this.#error
+  }
+
+  get positions(): Readonly<Record<string, number>> {
+    const known = this.#feeds.flatMap(({ chain, position }) =>
+      position === null ? [] : [[chain, position] as const],
+    )
+    return Object.fromEntries(known)
+  }
+
+  /** Waits for the next change. Those before it count as handled. Null: the feed was closed. */
+  async next(): Promise<FeedItem | null> {
+    if (!this.#closed) this.markHandled()
+    while (!this.#closed) {
+      const item = this.take()
+      if (item !== null) return item
+      if (this.#error !== null) {
+        this.close()
+        throw this.#error
+      }
+      // A new chain is followed at once. By the time that it has copied many keys, its first entries are gone.
+      if (this.#feeds.every((feed) => feed.isFollowing))
+        for (const chain of this.#ports.map.chains) this.addNew(chain)
+      for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)
+      await this.#news()
+    }
+    return null
+  }
+
+  /** Takes a change that has been read already. Chains alternate, so that a busy one silences no other. */
+  take(): FeedItem | null {
+    for (let i = 0; i < this.#feeds.length; i++) {
+      const item = this.#feeds[this.#turn++ % this.#feeds.length]?.take() ?? null
+      if (item !== null) return item
+    }
+    return null
+  }
+
+  markHandled(): void {
+    for (const feed of this.#feeds) feed.markHandled()
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#wake()
+  }
+
+  #find(chain: ChainId): ChainFeed | undefined {
+    return this.#feeds.find((feed) => feed.chain === chain)
+  }
+
+  #ask(feed: ChainFeed): void {
+    feed.asking = true
+    void this.#fill(feed).then(() => {
+      feed.asking = false
+      this.#wake()
+    })
+  }
+
+  /** A chain that nobody serves for a while is waited for: a feed has no deadline. */
+  async #fill(feed: ChainFeed): Promise<void> {
+    while (!this.#closed && this.#feeds.includes(feed)) {
+      try {
+        return await feed.fill()
+      } catch (error) {
+        if (!(error instanceof StoreError) || ERRORS[error.code].retry === 'never') {
+          if (this.#feeds.includes(feed)) this.#error ??= error
+          return
+        }
+        await this.#ports.pause()
+        // Slots have moved while the feed began, perhaps to a chain that it does not know.
+        if (error.code === 'WRONG_CHAIN' && !feed.isFollowing)
+          for (const chain of this.#ports.map.chains)
+            this.add({ chain, fromSeq: null, snapshot: this.#snapshot })
+      }
+    }
+  }
+
+  #news(): Promise<void> {
+    return new Promise((resolve) => this.#wakers.push(resolve))
+  }
+
+  #wake(): void {
+    for (const wake of this.#wakers.splice(0)) wake()
+  }
+}
