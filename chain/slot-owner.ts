@@ -134,7 +134,7 @@ export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
   }
 }
 
-/** Counts the committed keys in this chain's slots. Null: a move has left other keys, whose number is unknown. */
+/** Counts the committed keys in this chain's slots. Null: a move has left an unknown number of others. */
 export function ownKeyCount({ config, store }: Replica): number | null {
   if (config === null || !hasMoves(config)) return store.keyCount
   const { copy, swept } = slotStateOf(store.get(STATE_KEY))

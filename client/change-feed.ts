@@ -93,7 +93,7 @@ export class ChangeFeed {
         this.close()
         throw this.#error
       }
-      // A new chain is followed at once. By the time that it has copied many keys, its first entries are gone.
+      // A new chain is followed at once. After it has copied many keys, its first entries are gone.
       if (this.#feeds.every((feed) => feed.isFollowing))
         for (const chain of this.#ports.map.chains) this.addNew(chain)
       for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)

@@ -1,4 +1,6 @@
+import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ClientMessage } from '../protocol/client-messages.ts'
+import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerBatch, encodeClientBodies } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
@@ -108,6 +110,16 @@ export class Engine implements ClientOutbox {
 
   get chains(): ChainId[] {
     return this.#state.routing.chains
+  }
+
+  get configs(): ChainConfig[] {
+    return this.#state.routing.configs
+  }
+
+  /** Takes over what is newer in a map that the caller has from elsewhere. */
+  learnMap(map: ClusterMap): void {
+    const message = { type: 'map-reply', call: 0, map } as const
+    step(this.#state, { type: 'message', nowMs: this.#now(), from: '', message }, this)
   }
 
   endOf(chain: ChainId): number | null {

@@ -9,6 +9,8 @@ export const SLOT_COUNT = 16_384
 /** Inclusive range of slots. */
 export type SlotRange = readonly [first: number, last: number]
 
+export const ALL_SLOTS: readonly SlotRange[] = [[0, SLOT_COUNT - 1]]
+
 /** The CRC16 (XMODEM) of each byte. */
 const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
   let crc = byte << 8

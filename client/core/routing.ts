@@ -65,6 +65,10 @@ export class Routing {
     return [...this.#chains.keys()].sort()
   }
 
+  get configs(): ChainConfig[] {
+    return [...this.#chains.values()].map(({ config }) => config)
+  }
+
   /** All servers that can be reached, in the order of their names. */
   get servers(): ServerId[] {
     return [...this.#addresses.keys()].sort()

@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { foreignKeys } from '../../chain/slot-target.ts'
+import { ownKeyCount } from '../../chain/slot-owner.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
@@ -108,7 +108,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   keyCount(chain: ChainId): number | null {
     const replica = this.replica(chain)
     if (replica === null) return this.get(chain)?.store.keyCount ?? null
-    return replica.store.keyCount - foreignKeys(replica).copied
+    return ownKeyCount(replica)
   }
 
   get holds(): ServerRegistration['holds'] {

@@ -325,7 +325,6 @@ test('CLIENT TRACKING tells of no key that the user may not read, and nobody but
   const id = /\d+/.exec(await writer.ask('CLIENT', 'ID'))?.[0] ?? ''
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)).toMatch(/does not exist/)
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST')).toBe('+OK\r\n')
-  await expect.poll(() => solo.door.tracking.isReady).toBe(true)
   await writer.ask('SET', 'secret', '1')
   await writer.ask('SET', 'users/1', '1')
   expect(await reader.reply()).toBe('>2\r\n$10\r\ninvalidate\r\n*1\r\n$7\r\nusers/1\r\n')
@@ -340,7 +339,6 @@ test('whoever may read some keys can keep them in a cache with RESP2, too', asyn
   expect(await listener.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(/subscribe/)
   expect(await reader.ask('PUBLISH', '__redis__:invalidate', 'users/7')).toMatch(/NOPERM/)
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', 'REDIRECT', id)).toBe('+OK\r\n')
-  await expect.poll(() => solo.door.tracking.isReady).toBe(true)
   await writer.ask('SET', 'secret/7', '1')
   await writer.ask('SET', 'users/7', '1')
   expect(await listener.reply()).toMatch(/invalidate\r\n\*1\r\n\$7\r\nusers\/7/)

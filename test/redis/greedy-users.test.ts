@@ -68,7 +68,7 @@ describe('subscriptions', () => {
       channels.subscribe(session, 'patterns', 'x'.repeat(1000))
       channels.forget(session)
     }
-    expect(channels.names('patterns')).toEqual([])
+    expect(channels.names(sessionOf('ann'), 'patterns')).toEqual([])
   })
 
   test('a further one costs no look at all the others', () => {

@@ -15,6 +15,9 @@ const nothing = () => {}
 test('nobody is told of a cluster without chains: the door opens when all slots are known', async () => {
   const view = new ClusterView()
   const store: RedisStore = {
+    get chains() {
+      return view.map.chains
+    },
     sizeAtHead: () => null,
     scheduler: handScheduler().scheduler,
     openLane: () => ({ mayFollow: () => false, write: nothing }),

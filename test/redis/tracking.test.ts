@@ -64,8 +64,6 @@ async function story(port: number, protocol: string, ...options: string[]): Prom
     await listener.ask('SUBSCRIBE', '__redis__:invalidate')
   }
   await reader.ask('CLIENT', 'TRACKING', 'ON', ...options, ...redirect)
-  // Until a server of ours follows the changes, it tells a reader to forget at once what it has read.
-  await vi.waitFor(() => expect(port === real.port || solo.door.tracking.isReady).toBe(true))
   await writer.ask('SET', 'user:1', 'a')
   for (const key of ['user:1', 'user:2', END]) {
     if (options.includes('OPTIN') && key !== 'user:2') await reader.ask('CLIENT', 'CACHING', 'YES')
@@ -148,12 +146,7 @@ test('what clients have read takes a bounded memory', async () => {
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
   await listener.ask('SUBSCRIBE', '__redis__:invalidate')
   await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
-  // Until the server follows the changes, it tells a client at once to forget what it has read.
-  for (let told = true; told; ) {
-    await reader.ask('GET', 'oldest')
-    told = (await listener.ask('PING')).includes('oldest')
-    if (told) await listener.reply()
-  }
+  await reader.ask('GET', 'oldest')
   const long = 'x'.repeat(4000)
   for (let i = 0; i < 2000; i += 100)
     await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))

@@ -1,14 +1,13 @@
 /**
  * The subscriptions at this server. As in Redis Cluster, a published message goes to all servers at most
- * once, and is not stored. Keyspace events do not travel: each server reads them from the changefeed of its
- * own replicas.
+ * once, and is not stored. Keyspace events do not travel: each server reads them from the changefeed.
  */
 
 import { ANYBODY, ownerOf } from '../../../protocol/access.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
 import { type ClientState, KINDS, type Kind } from './client-state.ts'
-import { matchesGlob, PATTERN_BYTES_MAX } from './glob.ts'
+import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from './glob.ts'
 import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
@@ -29,8 +28,12 @@ const NAMES_BYTES_MAX = 512 * 1024 * 1024
 const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
 
 /** Whether such a subscription may receive keyspace events. */
-const isOfEvents = (kind: Kind, name: string): boolean =>
-  kind !== 'shardChannels' && (name.startsWith(EVENTS) || (kind === 'patterns' && /^[*?[\\]/.test(name)))
+export function isOfEvents(kind: Kind, name: string): boolean {
+  if (kind === 'shardChannels') return false
+  if (kind === 'channels') return name.startsWith(EVENTS)
+  const prefix = prefixOf(name)
+  return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
+}
 
 export class Channels {
   readonly #tellOthers: (body: Uint8Array) => void
@@ -45,7 +48,7 @@ export class Channels {
   readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
   #eventNames = 0
-  /** Called when a client may have subscribed to keyspace events. */
+  /** Called when the first client may have subscribed to keyspace events. */
   onEventsWanted: () => void = () => {}
 
   constructor(tellOthers: (body: Uint8Array) => void) {
@@ -66,9 +69,7 @@ export class Channels {
     const clients = map.get(name)
     if (clients !== undefined) return void clients.add(client)
     map.set(name, new Set([client]))
-    if (!isOfEvents(kind, name)) return
-    this.#eventNames++
-    this.onEventsWanted()
+    if (isOfEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
   }
 
   unsubscribe(client: ClientState, kind: Kind, name: string): void {
@@ -94,6 +95,14 @@ export class Channels {
   /** Whether any client at this server may receive keyspace events. */
   get eventsWanted(): boolean {
     return this.#eventNames > 0
+  }
+
+  get eventSubscribers(): ReadonlySet<ClientState> {
+    const found = new Set<ClientState>()
+    for (const kind of KINDS)
+      for (const [name, clients] of this.#subscribers[kind])
+        if (isOfEvents(kind, name)) for (const client of clients) found.add(client)
+    return found
   }
 
   /** Sends a message that `messageBytes` has made to all servers. @returns the subscribers at this one. */
@@ -134,12 +143,16 @@ export class Channels {
     return count
   }
 
-  names(kind: Kind): string[] {
-    return [...this.#subscribers[kind].keys()]
+  /** The names with subscribers at the port of this client. Each port is a node of its own to clients. */
+  names(asker: ClientState, kind: Kind): string[] {
+    return [...this.#subscribers[kind].keys()].filter((name) => this.count(asker, kind, name) > 0)
   }
 
-  count(kind: Kind, name: string): number {
-    return this.#subscribers[kind].get(name)?.size ?? 0
+  /** Counts the subscribers at the port of this client. */
+  count({ follows }: ClientState, kind: Kind, name: string): number {
+    let count = 0
+    for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++
+    return count
   }
 }
 

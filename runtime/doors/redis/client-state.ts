@@ -38,6 +38,11 @@ export abstract class ClientState {
   }
   abstract principal: Principal | null
   abstract readonly closed: boolean
+  /** Whether the client uses the second port, where the server shows the chains that it follows. */
+  abstract readonly follows: boolean
+
+  /** Closes the connection soon, and logs the reason. */
+  abstract giveUp(reason: string): void
 
   /** Sends a message that is no reply, such as one of a channel. */
   abstract say(write: (reply: ReplyWriter) => void): void

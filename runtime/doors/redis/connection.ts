@@ -39,7 +39,6 @@ export interface ConnectionDoor extends DoorServices {
   takePlace(connection: Connection, principal: Principal | null): boolean
   onClosed(connection: Connection): void
   onProtocolError(remote: string, reason: string): void
-  onBug(error: unknown): void
 }
 
 export class Connection extends ClientState implements RedisSession {
@@ -337,6 +336,11 @@ export class Connection extends ClientState implements RedisSession {
     // Whoever wants no replies still hears messages, and that it is subscribed is one.
     if (this.#isSilent && command.name.endsWith('subscribe')) {
       this.say((message) => command.now?.(this, args, message))
+      return true
+    }
+    const later = command.later?.(this, args.keep()) ?? null
+    if (later !== null) {
+      this.#start(later)
       return true
     }
     const begun = reply.length

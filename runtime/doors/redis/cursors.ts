@@ -1,76 +1,72 @@
 /**
  * Cursors of SCAN. They are integers of 53 bits, because some clients keep them as doubles. From high to low:
  *
- * - a hash of the next key, the *anchor*, by which every server of the chain can find the place;
- * - the chain, because a client that takes each page from another shard would never finish;
- * - the user, so that a made-up number is nearly always refused;
- * - the number of the scan, by which a server remembers how far it was. This only saves time.
+ * - a hash of the next key, the *anchor*, by which every server that has the keys can find the position;
+ * - a hash of the user and of the scanned slots. So a made-up number is nearly always refused, and so is the
+ *   cursor of another shard: a client that takes each page from another shard would never finish;
+ * - the number of the scan, by which a server remembers how far it was.
  */
 import type { Rng } from '../../../client/core/events.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { rangesText, type SlotRange } from '../../../protocol/slots.ts'
 import { sha1 } from './sha1.ts'
 
-export interface ScanPlace {
-  readonly chain: ChainId
+/** The position of a scan. It names no chain, so it stays valid when slots move. */
+export interface ScanPosition {
+  /** The slots that the port showed when the scan began. */
+  readonly slots: readonly SlotRange[]
   /** The last key that was shown; null: none yet. */
   readonly after: Key | null
 }
 
 /** Number of scans of each user that are remembered. */
 const SCANS = 2 ** 11
-const OWNERS = 2 ** 6
-const CHAINS = 2 ** 3
+const SCOPES = 2 ** 9
 const ANCHORS = 2 ** 33
 
 const hashOf = (text: string, bound: number): number =>
   Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
 
 export class Cursors {
-  readonly #owner: number
+  readonly #owner: string
   readonly #rng: Rng
-  readonly #scans = new Map<number, { readonly cursor: string; readonly place: ScanPlace }>()
+  readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
 
   /** Makes the cursors of the user with this name. */
   constructor(owner: string, rng: Rng) {
     this.#rng = rng
-    this.#owner = hashOf(owner, OWNERS)
+    this.#owner = owner
   }
 
   /**
    * Makes the cursor for the next page.
    * @param before - the cursor that the client sent.
-   * @param next - the key that follows `place`; null if `place` is the beginning of a chain.
+   * @param next - the key that follows `position`.
    */
-  add(before: string, place: ScanPlace, next: Key | null): string {
+  add(before: string, position: ScanPosition, next: Key): string {
     const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
-    const anchor = anchorOf(place.chain, next) * CHAINS + numberOf(place.chain)
-    const cursor = String((anchor * OWNERS + this.#owner) * SCANS + scan)
-    this.#scans.set(scan, { cursor, place })
+    const cursor = String((anchorOf(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
+    this.#scans.set(scan, { cursor, position })
     return cursor
   }
 
-  isOwn(cursor: string): boolean {
-    return (
-      Number(cursor) <= Number.MAX_SAFE_INTEGER && Math.floor(Number(cursor) / SCANS) % OWNERS === this.#owner
-    )
+  /** Whether a cursor may belong to a scan of these slots by this user. */
+  isOf(cursor: string, slots: readonly SlotRange[]): boolean {
+    const number = Number(cursor)
+    return number <= Number.MAX_SAFE_INTEGER && Math.floor(number / SCANS) % SCOPES === this.#scopeOf(slots)
   }
 
   /** Where this server was in the scan at its last answer; `isExact`: no other server has answered since. */
-  lastOf(cursor: string): { readonly place: ScanPlace; readonly isExact: boolean } | null {
+  lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS)
-    return last === undefined ? null : { place: last.place, isExact: last.cursor === cursor }
+    return last === undefined ? null : { position: last.position, isExact: last.cursor === cursor }
+  }
+
+  #scopeOf(slots: readonly SlotRange[]): number {
+    return hashOf(`${this.#owner}/${rangesText(slots)}`, SCOPES)
   }
 }
 
-/** Hashes the next key of a scan. Null stands for the beginning of the chain. */
-export const anchorOf = (chain: ChainId, next: Key | null): number =>
-  hashOf(`${chain}/${next ?? ''}`, ANCHORS)
+export const anchorOf = (next: Key): number => hashOf(next, ANCHORS)
 
-export const anchorIn = (cursor: string): number => Math.floor(Number(cursor) / SCANS / OWNERS / CHAINS)
-
-/** Takes the low bits of the chain's number, which seldom collide among the chains of one server. */
-const numberOf = (chain: ChainId): number => Number(/\d*$/.exec(chain)?.[0]) % CHAINS
-
-/** Whether a cursor may belong to this chain. */
-export const isOfChain = (cursor: string, chain: ChainId): boolean =>
-  Math.floor(Number(cursor) / SCANS / OWNERS) % CHAINS === numberOf(chain)
+export const anchorIn = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)

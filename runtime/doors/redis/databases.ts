@@ -13,7 +13,7 @@ const NAME = 'redis-db-'
 export const areaOf = (database: number): Key => asKey(database === 0 ? '' : `${NAME}${database}/`)
 
 /** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
-export const OTHERS = { prefix: asKey(NAME) }
+export const NUMBERED = asKey(NAME)
 
 /** Whether a key belongs to a database other than 0. */
 export const isOfOthers = (key: Key): boolean => key.startsWith(NAME) && inDatabase(key).database !== '0'

@@ -11,11 +11,11 @@ import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { HeldBytes } from '../../../transport/held-bytes.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
+import { ChangeFollower } from './change-follower.ts'
 import { Channels } from './channels.ts'
 import { type Command, isWrite } from './command.ts'
 import { Connection, type ConnectionDoor } from './connection.ts'
 import { Cursors } from './cursors.ts'
-import { DATABASES } from './databases.ts'
 import { failureText } from './failures.ts'
 import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
@@ -81,6 +81,7 @@ export class Door implements ConnectionDoor {
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, Cursors>()
   readonly channels: Channels
+  readonly changes: ChangeFollower
   readonly events: KeyspaceEvents
   readonly tracking: Tracking
   readonly unread: HeldBytes
@@ -109,16 +110,14 @@ export class Door implements ConnectionDoor {
     this.access = options.access ?? OPEN_ACCESS
     this.channels = new Channels((body) => options.store.tellOthers(body))
     this.proxies = options.proxies ?? false
-    this.events = new KeyspaceEvents(this.ports, options.store, this.topology, this.channels, this.proxies)
-    const find = (id: number) => this.#connections.get(id) ?? null
+    this.changes = new ChangeFollower(this)
+    this.events = new KeyspaceEvents(this)
     this.tracking = new Tracking({
-      loop: this.ports,
-      store: options.store,
-      topology: this.topology,
-      proxies: this.proxies,
-      find,
+      door: this,
+      find: (id) => this.#connections.get(id) ?? null,
       bytesMax: options.trackedBytesMax ?? LIMITS.trackedBytesMax,
     })
+    this.changes.listeners.push(this.events, this.tracking)
     options.store.onTold = (body) => this.channels.onTold(body)
     this.#isOpen = this.access === OPEN_ACCESS
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
@@ -128,8 +127,8 @@ export class Door implements ConnectionDoor {
   }
 
   get settings(): Settings {
-    const databases = this.proxies ? DATABASES : 1
-    return settingsOf({ host: this.#options.host, port: this.port, databases, events: this.events.classes })
+    const { port, proxies } = this
+    return settingsOf({ host: this.#options.host, port, proxies, events: this.events.classes })
   }
 
   get sessions(): Iterable<Connection> {
@@ -261,8 +260,7 @@ export class Door implements ConnectionDoor {
 
   async close(): Promise<void> {
     for (const connection of [...this.#connections.values()]) connection.kill()
-    this.events.close()
-    this.tracking.close()
+    this.changes.close()
     await this.store.close?.()
   }
 }

@@ -3,17 +3,26 @@
  * value with a time to live was set), `del` or `expired`; a change of a hash becomes `hset`, `hdel`, `expire`
  * or `persist`, and one of another collection accordingly. A server that leads chains only sends the events
  * of those, so that a client that listens at all masters gets each event once.
+ *
+ * Redis has no message for a gap in the events. So a subscriber that may have missed one is disconnected.
  */
 
-import { type CollectionType, isRoot, partIn } from '../../../protocol/collections.ts'
-import type { ChangeRecord } from '../../../protocol/commands.ts'
-import type { EventLoop } from '../../../protocol/timers.ts'
-import { ChangeFeeds } from './change-feeds.ts'
-import type { Channels } from './channels.ts'
+import type { FeedItem, ReadChange } from '../../../client/chain-feed.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { type CollectionType, isRoot } from '../../../protocol/collections.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import { rangesHaveAll } from '../../../protocol/slots.ts'
+import { slotsOf } from './chain-access.ts'
+import type { ChangeListener } from './change-follower.ts'
 import { inDatabase } from './databases.ts'
 import { latin1 } from './numbers.ts'
-import type { RedisStore } from './store.ts'
-import type { Topology } from './topology.ts'
+import type { DoorServices } from './session.ts'
+
+/**
+ * Subscribers are disconnected whenever the changes of a chain have not been confirmed for this long. An
+ * ordinary failover takes less.
+ */
+const SILENCE_MS = 6_000
 
 /** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
 const CLASSES = 'g$lshzxetdn'
@@ -43,9 +52,8 @@ const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> =
   list: ['rpush', 'lpop'],
 }
 
-function eventsOf({ key, value, expiresAtWallMs }: ChangeRecord): readonly Event[] {
-  const type = partIn(key)?.type ?? null
-  if (type !== null) return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly Event[] {
+  if (field !== null && type !== null && type !== 'string') return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
   if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
   if (isRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
   return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
@@ -60,57 +68,102 @@ export function eventClasses(text: string): string | null {
   return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
 }
 
-export class KeyspaceEvents {
+type EventsDoor = Pick<DoorServices, 'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'>
+
+export class KeyspaceEvents implements ChangeListener {
   /** The value of `notify-keyspace-events`. */
   classes = 'AKE'
-  readonly #channels: Channels
-  readonly #proxies: boolean
-  readonly #feeds: ChangeFeeds
+  readonly #door: EventsDoor
+  /** The chains that were reported at the last tick. */
+  #before: readonly ChainConfig[] = []
+  /** When the subscribers were last disconnected, or the first of them came. */
+  #sinceMs = 0
+  /** The last change of each chain. */
+  readonly #last = new Map<ChainId, ReadChange>()
 
-  /** A door that `proxies` sends the events of all chains, and of all databases. */
-  constructor(loop: EventLoop, store: RedisStore, topology: Topology, channels: Channels, proxies: boolean) {
-    this.#proxies = proxies
-    this.#channels = channels
-    this.#feeds = new ChangeFeeds({
-      loop,
-      store,
-      topology,
-      isWanted: ({ isHead, isReader }, leadsAny) =>
-        channels.eventsWanted && (proxies || (leadsAny ? isHead : isReader)),
-      onChanges: (_, changes) => this.#onChanges(changes),
-    })
-    channels.onEventsWanted = () => this.#feeds.begin()
-  }
-
-  close(): void {
-    this.#feeds.close()
-  }
-
-  #onChanges(changes: readonly ChangeRecord[]): void {
-    let last: ChangeRecord | null = null
-    for (const change of changes) {
-      // However many fields a command sets, it is one event.
-      if (last === null || !isSameEvent(last, change)) this.#tell(change)
-      last = change
+  constructor(door: EventsDoor) {
+    this.#door = door
+    door.channels.onEventsWanted = () => {
+      this.#before = this.#reported
+      this.#sinceMs = door.ports.timers.nowMs()
+      door.changes.begin()
     }
   }
 
-  #tell(change: ChangeRecord): void {
-    const key = partIn(change.key)?.key ?? change.key
-    const { database, name } = this.#proxies ? inDatabase(key) : { database: '0', name: key }
+  get isListening(): boolean {
+    return this.#door.channels.eventsWanted
+  }
+
+  /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
+  get #reported(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#door
+    if (proxies) return store.chains.filter(({ removed }) => !removed)
+    const { routes, leadsAny } = topology
+    return routes.filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny)).map(({ config }) => config)
+  }
+
+  onChanges(items: readonly FeedItem[]): void {
+    if (!this.isListening) return
+    const reported = this.#door.proxies ? null : this.#checkReported()
+    for (const { chain, change } of items) {
+      const last = this.#last.get(chain)
+      this.#last.set(chain, change)
+      // However many fields a command sets, it is one event.
+      if (last !== undefined && isSameEvent(last, change)) continue
+      if (reported?.some((config) => config.chain === chain) ?? true) this.#tell(change)
+    }
+  }
+
+  onLost(chain: ChainId | null): void {
+    if (chain === null || this.#before.some((config) => config.chain === chain))
+      this.#disconnect('some of them were lost')
+  }
+
+  /** Only a proxy has promised the events of these slots before. */
+  onBegun(): void {
+    if (this.#door.proxies) this.#disconnect('some chain could not be reached when it subscribed')
+  }
+
+  onTick(): void {
+    const { changes, ports } = this.#door
+    const reported = this.#checkReported()
+    if (ports.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (reported.length === 0) this.#disconnect('this server is in no chain')
+    else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
+  }
+
+  /** Returns the chains that are reported now. It disconnects the subscribers if slots have left them. */
+  #checkReported(): readonly ChainConfig[] {
+    const reported = this.#reported
+    if (!this.#door.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
+      this.#disconnect('another server reports some of them now')
+    this.#before = reported
+    return reported
+  }
+
+  #disconnect(reason: string): void {
+    const { changes, channels, ports } = this.#door
+    this.#sinceMs = ports.timers.nowMs()
+    // Where there are no events at all, a subscriber of `*` only wants what is published.
+    if (!changes.isSupported || !/[KE]/.test(this.classes)) return
+    for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
+  }
+
+  #tell(change: ReadChange): void {
+    const { channels, proxies } = this.#door
+    const { database, name } = proxies ? inDatabase(change.key) : { database: '0', name: change.key }
     for (const event of eventsOf(change)) {
       if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue
       if (this.classes.includes('K'))
-        this.#channels.tell('channels', `__keyspace@${database}__:${name}`, latin1(event))
+        channels.tell('channels', `__keyspace@${database}__:${name}`, latin1(event))
       if (this.classes.includes('E'))
-        this.#channels.tell('channels', `__keyevent@${database}__:${event}`, latin1(name))
+        channels.tell('channels', `__keyevent@${database}__:${event}`, latin1(name))
     }
   }
 }
 
 /** Whether both are changes of fields of the same hash, made by one entry in the same way. */
-function isSameEvent(one: ChangeRecord, other: ChangeRecord): boolean {
-  const siblings = partIn(one.key)?.siblings
-  if (siblings === undefined || one.seq !== other.seq) return false
-  return siblings === partIn(other.key)?.siblings && (one.value === null) === (other.value === null)
+function isSameEvent(one: ReadChange, other: ReadChange): boolean {
+  if (one.field === null || other.field === null || one.seq !== other.seq) return false
+  return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)
 }

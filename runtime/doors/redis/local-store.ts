@@ -1,6 +1,7 @@
 /** The replicas of this server, as a store for the Redis door. */
 import { isHead } from '../../../chain/state.ts'
 import { newestOf } from '../../../chain/write-path.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type {
   ChangesCommand,
   ChangesResult,
@@ -32,6 +33,10 @@ export class LocalStore implements RedisStore {
 
   get scheduler(): Scheduler {
     return this.#server.scheduler
+  }
+
+  get chains(): readonly ChainConfig[] {
+    return this.view.map.chains
   }
 
   startTurn(): void {

@@ -285,7 +285,7 @@ export class Pipeline {
     else {
       if (transaction !== null) transaction.show(outcome, reply)
       else for (let i = 0; i < requests.length; i++) door.answer(reply, () => outcome.show(i, reply))
-      if (batch.isTracked && chain !== null) this.#track(chain, outcome)
+      if (batch.isTracked && chain !== null) this.#track(outcome)
     }
     if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
     if (batch.held === null) return
@@ -295,12 +295,12 @@ export class Pipeline {
   }
 
   /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
-  #track(chain: ChainId, { read, changed, at }: Done): void {
+  #track({ read, changed, at }: Done): void {
     const session = this.#session
     const own = new Set(session.tracking?.noLoop ? [] : changed)
     const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
     if (outdated.length > 0) this.#door.tracking.invalidate(session, outdated)
-    if (current.length > 0) this.#door.tracking.note(session, chain, current, at)
+    if (current.length > 0) this.#door.tracking.note(session, current, at)
   }
 }
 

@@ -7,6 +7,8 @@ import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { createClientState } from '../../../client/core/state.ts'
 import { Engine } from '../../../client/engine.ts'
 import { addressText } from '../../../protocol/address.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type {
   ChangesCommand,
@@ -50,6 +52,9 @@ export class ProxyStore implements RedisStore {
   /** The writes that were given to that client and have not ended, and their size. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #nextLane = SLOT_COUNT
+  /** That client, once it knows the cluster, and the last map of this server that it was given. */
+  #started: Engine | null = null
+  #sharedMap: ClusterMap | null = null
 
   constructor(options: ProxyStoreOptions) {
     this.#local = options.local
@@ -68,13 +73,27 @@ export class ProxyStore implements RedisStore {
     return this.#local.scheduler
   }
 
+  /** A server that is cut off from the coordinators has an old map, but its client hears of newer ones. */
+  get chains(): readonly ChainConfig[] {
+    const { map } = this.view
+    if (this.#started === null) return map.chains
+    if (map !== this.#sharedMap) this.#started.learnMap(map)
+    this.#sharedMap = map
+    return this.#started.configs
+  }
+
   startTurn(): void {
     this.#local.startTurn()
   }
 
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    if (this.#reads(chain)) this.#local.changes(chain, command, done)
-    else this.#readElsewhere(chain, command, done)
+    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    this.#local.changes(chain, command, (result) => {
+      // Another replica may keep more of the log.
+      const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
+      if (isLost || isElsewhere(result)) this.#readElsewhere(chain, command, done)
+      else done(result)
+    })
   }
 
   tellOthers(body: Uint8Array): void {
@@ -160,11 +179,13 @@ export class ProxyStore implements RedisStore {
     request: (id: Operation['id']) => Operation,
     done: (result: Result | Failure) => void,
   ): void {
-    const use = (engine: Engine) =>
-      engine.submit(request(engine.newId()), {
+    const use = (engine: Engine) => {
+      const operation = request(engine.newId())
+      engine.submit(operation, {
         done: (result) => done(result as Result),
-        failed: (error) => done(failureOf(error)),
+        failed: (error) => done(failureOf(error, operation)),
       })
+    }
     this.#engine ??= this.#open()
     this.#engine.then(use, (error: unknown) => {
       this.#engine = null
@@ -189,8 +210,10 @@ export class ProxyStore implements RedisStore {
     const engine = new Engine({ state, bootstrap, loop: ports })
     const opened = await dial(self, engine.events)
     try {
-      if (await engine.start(opened, CONNECT_TIMEOUT_MS)) return engine
-      throw new Error('this server has not told of any chain')
+      if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
+        throw new Error('this server has not told of any chain')
+      this.#started = engine
+      return engine
     } catch (error) {
       await engine.close()
       throw error
@@ -210,8 +233,11 @@ function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | W
 }
 
 /** After many retries, tells the application to retry later, unless the write may have happened. */
-function failureOf(error: StoreError): Failure {
+function failureOf(error: StoreError, operation: Operation): Failure {
   const { code, outcome } = error
+  // A scan chooses its chains by itself, and has to know when slots have moved.
+  if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
+    return { type: 'failure', code, message: error.message }
   const isDefinite = outcome === 'definite'
   if (isDefinite && ERRORS[code].retry !== 'never')
     return { type: 'failure', code: 'OVERLOADED', message: error.message }

@@ -6,6 +6,7 @@ import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
 import type { ProgramEffects, Watched } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { Access } from './access.ts'
+import type { ChangeFollower } from './change-follower.ts'
 import type { Channels } from './channels.ts'
 import type { ClientState } from './client-state.ts'
 import { type Command, fullName, type Request } from './command.ts'
@@ -34,6 +35,8 @@ export interface SessionCommand extends Command {
   readonly now?: Now
   /** Carries the command out asynchronously. If it has `now`, too, only a door that is a proxy uses this. */
   readonly task?: (session: RedisSession, args: Args) => Promise<Answer>
+  /** Takes the place of `now` outside a transaction if the answer has to wait; otherwise it returns null. */
+  readonly later?: (session: RedisSession, args: Args) => Promise<Answer> | null
 }
 
 /** The requests were carried out. Each of them may have ended with an error of its own. */
@@ -59,8 +62,6 @@ export interface RedisSession extends ClientState {
   readonly id: number
   readonly remote: string
   readonly local: string
-  /** Whether the client uses the second port, where the server shows the chains that it follows. */
-  readonly follows: boolean
   readonly openedMs: number
   readonly lastCommand: string
   readonly lastActiveMs: number
@@ -104,6 +105,9 @@ export interface DoorServices {
   readonly writesOnWay: WritesOnWay
   readonly events: { classes: string }
   readonly tracking: Tracking
+  readonly changes: ChangeFollower
+  /** Called with an error that is a bug of ours. */
+  readonly onBug: (error: unknown) => void
   wallMs(): number
   /** Answers with an error, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
@@ -120,6 +124,14 @@ export interface DoorServices {
 /** Whether clients see this server as a replica. */
 export const isReplica = ({ door, follows }: Pick<RedisSession, 'door' | 'follows'>): boolean =>
   !door.proxies && (follows || !door.topology.leadsAny)
+
+/** A proxy has all keys, so its clients must not switch to their cluster mode. */
+export const modeOf = ({ proxies }: DoorServices): string => (proxies ? 'standalone' : 'cluster')
+
+/** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
+export function needsCluster({ proxies }: DoorServices): void {
+  if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
+}
 
 export const isTask = (
   command: SessionCommand,

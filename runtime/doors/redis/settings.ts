@@ -1,5 +1,6 @@
 /** Limits of this door, and the settings that CONFIG GET shows because tools ask for them. */
 import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import { DATABASES } from './databases.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
@@ -55,12 +56,7 @@ export const LIMITS = {
   queuedBytesMax: 16 * 1024 * 1024,
 } as const
 
-export function settingsOf(door: {
-  host: string
-  port: number
-  databases: number
-  events: string
-}): Settings {
+export function settingsOf(door: { host: string; port: number; proxies: boolean; events: string }): Settings {
   return new Map<string, string>([
     ['appendonly', 'yes'],
     ['appendfsync', 'always'],
@@ -70,8 +66,8 @@ export function settingsOf(door: {
       `normal ${LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${LIMITS.outputBytesMax} 0 0`,
     ],
     ['client-query-buffer-limit', String(LIMITS.requestBytesMax)],
-    ['cluster-enabled', 'yes'],
-    ['databases', String(door.databases)],
+    ['cluster-enabled', door.proxies ? 'no' : 'yes'],
+    ['databases', String(door.proxies ? DATABASES : 1)],
     ['lfu-log-factor', '10'],
     ['maxclients', String(LIMITS.connectionsMax)],
     ['maxmemory', '0'],

@@ -1,4 +1,5 @@
 /** The store behind the door: the replicas of this server, or of all servers if the door is a proxy. */
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type {
   ChangesCommand,
   ChangesResult,
@@ -27,6 +28,8 @@ export interface WriteLane {
 export interface RedisStore {
   readonly id: ServerId
   readonly view: ClusterView
+  /** The newest configurations that the store knows. A move has ended in both chains, or in neither. */
+  readonly chains: readonly ChainConfig[]
   readonly scheduler: Scheduler
   /** Tells the replicas the time. The scheduler does that for the work that it runs. */
   startTurn(): void
@@ -45,7 +48,7 @@ export interface RedisStore {
   tellOthers(body: Uint8Array): void
   /** Called with each message from the door of another server. */
   onTold: (body: Uint8Array) => void
-  /** Number of committed keys in this server's replica of the chain; null: it has none. */
+  /** Number of committed keys in this server's replica of the chain; null: it is not known. */
   keyCount(chain: ChainId): number | null
   /** The newest entry that this server's replica of the chain has committed. */
   committed(chain: ChainId): number

@@ -1,25 +1,23 @@
 /**
  * Client-side caching, as Redis has it: a client keeps what it has read, and is told when a key has changed.
  * This server remembers which connection has read which key, at which commit, and follows the changefeed.
+ * If it cannot be sure that it has told every change, it tells the clients to forget everything.
  */
 
+import type { FeedItem } from '../../../client/chain-feed.ts'
 import { ANYBODY, ownerOf } from '../../../protocol/access.ts'
-import { partIn } from '../../../protocol/collections.ts'
-import type { ChangeRecord } from '../../../protocol/commands.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { Key } from '../../../protocol/ids.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
-import { ChangeFeeds } from './change-feeds.ts'
+import type { ChangeFollower, ChangeListener } from './change-follower.ts'
 import type { ClientState, TrackingMode } from './client-state.ts'
 import { inDatabase } from './databases.ts'
 import { INVALIDATIONS, maySee } from './permissions.ts'
 import { ReplyError } from './reply-error.ts'
-import type { RedisStore } from './store.ts'
-import type { Topology } from './topology.ts'
 
 /** Whether the client keeps what its next command reads. */
 export function isTracked({ tracking, caching }: ClientState): boolean {
-  if (tracking === null || tracking.broadcast) return false
+  if (tracking === null) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
 }
 
@@ -29,6 +27,8 @@ const READER_BYTES = 250
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_BYTES = 100
 const WRITTEN_MAX = 10_000
+/** Clients forget everything whenever the changes of some chain have not been confirmed for this long. */
+const SILENCE_MS = 3_000
 
 /**
  * Stands for a connection among the readers of a key. So what is left of a connection that has ended is
@@ -43,17 +43,14 @@ interface Reader {
 }
 
 interface TrackingOptions {
-  readonly loop: EventLoop
-  readonly store: RedisStore
-  readonly topology: Topology
-  readonly proxies: boolean
+  readonly door: { readonly changes: ChangeFollower; readonly ports: EventLoop; readonly proxies: boolean }
   /** Returns the connection with a number. */
   find(id: number): ClientState | null
   /** Memory for what clients have read. Beyond it, the readers of the oldest key are told to forget it. */
   readonly bytesMax: number
 }
 
-export class Tracking {
+export class Tracking implements ChangeListener {
   /** The readers of each key, and the commit that each of them has seen. */
   readonly #readers = new Map<Key, Map<Reader, number>>()
   #readBytes = 0
@@ -62,36 +59,20 @@ export class Tracking {
   readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
   /** The clients that are told of all keys with some prefix. */
   readonly #broadcasts = new Set<ClientState>()
-  /** The seq up to which each chain's changes have been told. */
-  readonly #told = new Map<ChainId, number>()
   /** The newest write of each key by a connection with NOLOOP. */
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
-  readonly #feeds: ChangeFeeds
+  #flushedAtMs = Number.NEGATIVE_INFINITY
+  readonly #door: TrackingOptions['door']
   readonly #find: (id: number) => ClientState | null
 
-  constructor({ loop, store, topology, proxies, find, bytesMax }: TrackingOptions) {
+  constructor({ door, find, bytesMax }: TrackingOptions) {
+    this.#door = door
     this.#find = find
     this.#readBytesMax = bytesMax
-    this.#feeds = new ChangeFeeds({
-      loop,
-      store,
-      topology,
-      isWanted: ({ isReader }) => this.#clients.size > 0 && (proxies || isReader),
-      onChanges: (chain, changes, upTo) => {
-        this.#told.set(chain, upTo)
-        this.#onChanges(changes)
-      },
-      onLost: (chain) => this.#onLost(chain),
-    })
   }
 
-  /** Whether the changes of some chain are followed. */
-  get isReady(): boolean {
-    return this.#told.size > 0
-  }
-
-  close(): void {
-    this.#feeds.close()
+  get isListening(): boolean {
+    return this.#clients.size > 0
   }
 
   /**
@@ -112,7 +93,7 @@ export class Tracking {
     client.tracking = mode
     this.#clients.set(client, reader)
     if (mode.broadcast) this.#broadcasts.add(client)
-    this.#feeds.begin()
+    this.#door.changes.begin()
   }
 
   end(client: ClientState): void {
@@ -128,11 +109,19 @@ export class Tracking {
   /**
    * Remembers what a connection has just been shown.
    *
-   * @param at - the commit that the values reflect. If changes after it have already been told, or are not
-   * followed yet, the client has to forget the keys at once.
+   * @param at - the commit that the values reflect. If a later change of a key has already been told, or is
+   * not followed, the client has to forget that key at once. That also holds for broadcasts: the message
+   * about the change may have overtaken the reply.
    */
-  note(client: ClientState, chain: ChainId, keys: readonly Key[], at: number): void {
-    if (at < (this.#told.get(chain) ?? Number.POSITIVE_INFINITY)) return this.#tell(client, keys)
+  note(client: ClientState, shown: readonly Key[], at: number): void {
+    const isBroadcast = this.#broadcasts.has(client)
+    const [keys, passed]: [Key[], Key[]] = [[], []]
+    for (const key of shown) {
+      if (isBroadcast && !this.#hearsAllOf(client, key)) continue
+      if (this.#door.changes.hasPassed(key, at)) passed.push(key)
+      else if (!isBroadcast) keys.push(key)
+    }
+    if (passed.length > 0) this.#tell(client, passed)
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     for (const key of keys) {
@@ -180,17 +169,17 @@ export class Tracking {
     return written?.seq === seq && written.reader.client === client && client.tracking?.noLoop === true
   }
 
-  #onChanges(changes: readonly ChangeRecord[]): void {
+  onChanges(items: readonly FeedItem[]): void {
     const told = new Map<ClientState, Set<Key>>()
     const add = (client: ClientState, key: Key) => {
       const keys = told.get(client)
       if (keys === undefined) told.set(client, new Set([key]))
       else keys.add(key)
     }
-    for (const { key: changed, seq } of changes) {
-      const key = partIn(changed)?.key ?? changed
+    for (const { change } of items) {
+      const { key, seq } = change
       for (const client of this.#broadcasts)
-        if (hearsAllOf(client, key) && !this.#isOwn(client, key, seq)) add(client, key)
+        if (this.#hearsAllOf(client, key) && !this.#isOwn(client, key, seq)) add(client, key)
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
       for (const [reader, at] of readers) {
@@ -204,9 +193,31 @@ export class Tracking {
     for (const [client, keys] of told) this.#tell(client, [...keys])
   }
 
+  /** Whether a connection is told of every change of a key. As in Redis, its database does not matter. */
+  #hearsAllOf({ tracking, principal }: ClientState, key: Key): boolean {
+    const prefixes = tracking?.prefixes ?? []
+    const name = this.#nameOf(key)
+    const isAsked = prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix))
+    return isAsked && maySee(principal, key)
+  }
+
+  #nameOf(key: Key): string {
+    return this.#door.proxies ? inDatabase(key).name : key
+  }
+
+  onTick(): void {
+    const { changes, ports } = this.#door
+    if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
+  }
+
+  /** A client that hears broadcasts may have read these slots through another connection. */
+  onBegun(): void {
+    for (const client of this.#broadcasts) this.#tell(client, null)
+  }
+
   /** Nobody knows what has changed, so everything that was read has to be forgotten. */
-  #onLost(chain: ChainId): void {
-    this.#told.delete(chain)
+  onLost(): void {
+    this.#flushedAtMs = this.#door.ports.timers.nowMs()
     this.#readers.clear()
     this.#readBytes = 0
     for (const client of this.#clients.keys()) this.#tell(client, null)
@@ -238,14 +249,7 @@ export class Tracking {
         message.text(INVALIDATIONS)
       }
       if (keys === null) message.null()
-      else message.texts(keys.map((key) => inDatabase(key).name))
+      else message.texts(keys.map((key) => this.#nameOf(key)))
     })
   }
-}
-
-/** Whether a connection is told of every change of a key, whatever it has read. */
-function hearsAllOf({ tracking, area, principal }: ClientState, key: Key): boolean {
-  const prefixes = tracking?.prefixes ?? []
-  const isAsked = prefixes.length === 0 || prefixes.some((prefix) => key.startsWith(area + prefix))
-  return isAsked && key.startsWith(area) && maySee(principal, key)
 }

@@ -1,13 +1,13 @@
 /** PUBLISH, SUBSCRIBE and related commands. */
 import { asKey } from '../../../../protocol/ids.ts'
-import { messageBytes } from '../channels.ts'
+import { isOfEvents, messageBytes } from '../channels.ts'
 import type { Kind } from '../client-state.ts'
 import type { Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
-import { mayHear, mayPublish } from '../permissions.ts'
+import { mayHear, mayPublish, mayStaySubscribed } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { DoorServices, RedisSession, SessionCommand } from '../session.ts'
+import type { Answer, DoorServices, Now, RedisSession, SessionCommand } from '../session.ts'
 import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
@@ -27,13 +27,8 @@ function confirm(
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
 
-const subscribe = (name: string, kind: Kind): SessionCommand => ({
-  name,
-  arity: -2,
-  flags: ['pubsub', 'noscript', 'loading', 'stale'],
-  group: 'pubsub',
-  summary: 'Subscribes to channels.',
-  now: (session, args, reply) => {
+function subscribe(name: string, kind: Kind): SessionCommand {
+  const now: Now = (session, args, reply) => {
     const { door, subscriptions } = session
     for (const channel of args.texts(1)) {
       if (kind === 'shardChannels') checkShard(door, channel)
@@ -42,8 +37,27 @@ const subscribe = (name: string, kind: Kind): SessionCommand => ({
       door.channels.subscribe(session, kind, channel)
       confirm(session, name, channel, kind, reply)
     }
-  },
-})
+  }
+  return {
+    name,
+    arity: -2,
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Subscribes to channels.',
+    now,
+    // Every change after the confirmation has to become an event, so the feed begins first.
+    later: (session, args) => {
+      const { door } = session
+      if (!args.texts(1).some((channel) => isOfEvents(kind, channel))) return null
+      const answer: Answer = (reply) => {
+        door.answer(reply, () => now(session, args, reply))
+        // The user may have lost a grant meanwhile.
+        if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
+      }
+      return door.changes.untilBegun()?.then(() => answer) ?? null
+    },
+  }
+}
 
 const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
   name,
@@ -68,9 +82,9 @@ const checkShard = (door: DoorServices, channel: string) =>
 const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean =>
   principal !== null && mayHear(principal, kind, name)
 
-/** Names that have subscribers at this server, if the user may subscribe to them, too. */
+/** Names that have subscribers at this port, if the user may subscribe to them, too. */
 const heardBy = (session: RedisSession, kind: Kind): string[] =>
-  session.door.channels.names(kind).filter((name) => mayKnow(session, kind, name))
+  session.door.channels.names(session, kind).filter((name) => mayKnow(session, kind, name))
 
 const listed = (kind: Kind): Subcommand => ({
   arity: -2,
@@ -87,7 +101,7 @@ const counted = (kind: Kind): Subcommand => ({
     reply.array(2 * names.length)
     for (const name of names) {
       reply.text(name)
-      reply.integer(mayKnow(session, kind, name) ? session.door.channels.count(kind, name) : 0)
+      reply.integer(mayKnow(session, kind, name) ? session.door.channels.count(session, kind, name) : 0)
     }
   },
 })

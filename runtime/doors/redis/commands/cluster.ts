@@ -1,10 +1,11 @@
 /** CLUSTER shows chains as shards of a Redis Cluster. */
 import { asKey } from '../../../../protocol/ids.ts'
 import { SLOT_COUNT, type SlotRange, slotOf } from '../../../../protocol/slots.ts'
+import { checkArity } from '../command.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Now, RedisSession, SessionCommand } from '../session.ts'
+import { type Answer, type Now, needsCluster, type RedisSession, type SessionCommand } from '../session.ts'
 import type { ClusterNode, Seat } from '../topology.ts'
 import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
 import { linesOf } from './information.ts'
@@ -141,9 +142,18 @@ const CLUSTER: Subcommands = {
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
 }
 
+/** The subcommands that read keys, with their number of arguments. */
+const OF_KEYS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
+const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...OF_KEYS }))
+
 async function cluster(session: RedisSession, args: Args): Promise<Answer> {
-  const wanted = `${args.lower(1)} ${args.count}`
-  if (wanted === 'countkeysinslot 3' || wanted === 'getkeysinslot 4') {
+  const name = args.lower(1)
+  const known = ARITIES.get(name)
+  if (known !== undefined) {
+    checkArity(known, args, `cluster|${name}`)
+    needsCluster(session.door)
+  }
+  if (Object.hasOwn(OF_KEYS, name)) {
     const keys = await keysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
@@ -157,7 +167,7 @@ export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
     flags: ['admin', 'stale', 'loading'],
     group: 'cluster',
     summary: 'Shows the cluster: heads as masters, the other members as their replicas.',
-    subcommands: [...Object.keys(CLUSTER), 'countkeysinslot', 'getkeysinslot'],
+    subcommands: Object.keys({ ...CLUSTER, ...OF_KEYS }),
     task: cluster,
   },
 ]

@@ -1,17 +1,25 @@
 /** Commands on the connection itself. */
 import { servingMembers } from '../../../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access.ts'
-import { areaOf, DATABASES } from '../databases.ts'
+import { areaOf, DATABASES, inDatabase } from '../databases.ts'
+import { shownRoutes } from '../keyspace.ts'
 import { int64, integer, toInt64 } from '../numbers.ts'
 import { mayStaySubscribed } from '../permissions.ts'
 import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
+import {
+  type Answer,
+  isReplica,
+  modeOf,
+  type Now,
+  needsCluster,
+  type RedisSession,
+  type SessionCommand,
+} from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, type Subcommands, sayOk, sayZero } from './container.ts'
-import { scannedRoutes } from './scanning.ts'
-import { redirectOf, TRACKING } from './tracking.ts'
+import { redirectOf, TRACKING, trackLater } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -77,7 +85,7 @@ function sayHello(session: RedisSession, reply: ReplyWriter): void {
     version: REDIS_VERSION,
     proto: session.protocol,
     id: session.id,
-    mode: 'cluster',
+    mode: modeOf(session.door),
     role: isReplica(session) ? 'replica' : 'master',
     modules: [],
   })
@@ -103,7 +111,7 @@ function describe(session: RedisSession): string {
     age: Math.floor((now - session.openedMs) / 1000),
     idle: Math.floor((now - session.lastActiveMs) / 1000),
     flags: flagsOf(session),
-    db: 0,
+    db: inDatabase(session.area).database,
     sub: channels.size,
     psub: patterns.size,
     ssub: shardChannels.size,
@@ -241,7 +249,7 @@ const wait: Now = (session, args, reply) => {
   const timeout = toInt64(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
-  const routes = scannedRoutes(session)
+  const routes = shownRoutes(session)
   if (routes.length === 0) throw new ReplyError(SERVED_ALONE)
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
@@ -271,6 +279,7 @@ const reset: Now = (session, _, reply) => {
 const setReadOnly =
   (readOnly: boolean): Now =>
   (session, _, reply) => {
+    needsCluster(session.door)
     session.readOnly = readOnly
     reply.ok()
   }
@@ -311,7 +320,7 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
       return (reply) => reply.ok()
     },
   },
-  { ...BASE, ...container('client', CLIENT), summary: 'Lists and changes connections.' },
+  { ...BASE, ...container('client', CLIENT), later: trackLater, summary: 'Lists and changes connections.' },
   { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', now: setReadOnly(true) },
   { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', now: setReadOnly(false) },
   {
@@ -319,7 +328,10 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     flags: ['fast'],
     name: 'asking',
     summary: 'Has no effect: a slot moves all at once.',
-    now: sayOk,
+    now: ({ door }, _, reply) => {
+      needsCluster(door)
+      reply.ok()
+    },
   },
   {
     flags: ['noscript'],

@@ -1,9 +1,10 @@
 /** The text of INFO. */
 import { mayOver } from '../../../../protocol/access.ts'
 import { asKey } from '../../../../protocol/ids.ts'
-import { type DoorServices, isReplica, type RedisSession } from '../session.ts'
+import { countsByDatabase, PAGE_KEYS, totalHere } from '../keyspace.ts'
+import { ReplyError } from '../reply-error.ts'
+import { type Answer, type DoorServices, isReplica, modeOf, type RedisSession } from '../session.ts'
 import { LIMITS, REDIS_VERSION } from '../settings.ts'
-import { databaseSize } from './scanning.ts'
 
 type Fields = Readonly<Record<string, string | number>>
 
@@ -13,7 +14,7 @@ function server({ door }: RedisSession): Fields {
   const { uptimeSeconds: uptime, os, pid, executable } = door.ports.processFacts()
   return {
     redis_version: REDIS_VERSION,
-    redis_mode: 'cluster',
+    redis_mode: modeOf(door),
     catenary_version: door.version,
     catenary_server: door.store.id,
     os,
@@ -82,10 +83,10 @@ function stats({ door }: RedisSession): Fields {
   }
 }
 
-/** Describes the first chain that this server leads. A proxy is a master also where it leads nothing. */
-export function asMaster({ topology, store }: DoorServices) {
+/** Describes the first chain that this server leads. A proxy is a master without replicas. */
+export function asMaster({ topology, store, proxies }: DoorServices) {
   const led = topology.routes.find((route) => route.isHead)
-  if (led === undefined) return { replicas: [], offset: 0 }
+  if (led === undefined || proxies) return { replicas: [], offset: 0 }
   const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
   return { replicas: others.map(({ address }) => address), offset: store.committed(led.chain) }
 }
@@ -134,15 +135,28 @@ function errorStats({ door }: RedisSession): Fields {
   return fields
 }
 
-/** The number of keys, for users who may read all of them. */
-function keyspace(session: RedisSession): Fields {
-  const { principal } = session
-  if (principal === null || !mayOver(principal, 'read', asKey(''))) return {}
-  const keys = databaseSize(session)
-  return keys === 0 ? {} : { db0: `keys=${keys},expires=0,avg_ttl=0` }
+/** The number of keys in each database; null: it is not known. */
+type KeyCounts = ReadonlyMap<string, number> | null
+
+/** Longest wait for the section Keyspace if INFO does not name it. Clients send INFO when they connect. */
+const COUNT_WAIT_MS = 200
+
+const mayCount = ({ principal }: RedisSession): boolean =>
+  principal !== null && mayOver(principal, 'read', asKey(''))
+
+function countsHere(session: RedisSession): KeyCounts {
+  const total = mayCount(session) ? totalHere(session) : null
+  return total === null ? null : new Map([['0', total]])
 }
 
-const SECTIONS: Readonly<Record<string, (session: RedisSession) => Fields>> = {
+function keyspace(_: RedisSession, counts: KeyCounts): Fields {
+  const used = [...(counts ?? [])].filter(([, keys]) => keys > 0).sort(([a], [b]) => Number(a) - Number(b))
+  return Object.fromEntries(
+    used.map(([database, keys]) => [`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]),
+  )
+}
+
+const SECTIONS: Readonly<Record<string, (session: RedisSession, counts: KeyCounts) => Fields>> = {
   Server: server,
   Clients: clients,
   Memory: memory,
@@ -152,7 +166,7 @@ const SECTIONS: Readonly<Record<string, (session: RedisSession) => Fields>> = {
   CPU: cpu,
   Modules: () => ({}),
   Errorstats: errorStats,
-  Cluster: () => ({ cluster_enabled: 1 }),
+  Cluster: ({ door }) => ({ cluster_enabled: door.proxies ? 0 : 1 }),
   Keyspace: keyspace,
 }
 
@@ -162,10 +176,37 @@ export const linesOf = (fields: Fields): string =>
     .map(([name, value]) => `${name}:${value}\r\n`)
     .join('')
 
-/** Writes the wanted sections. No name, `all`, `default` and `everything` mean all sections. */
-export function informationOf(session: RedisSession, wanted: readonly string[]): string {
-  const names = wanted.map((name) => name.toLowerCase())
-  const all = names.length === 0 || names.some((name) => ['all', 'default', 'everything'].includes(name))
-  const shown = Object.entries(SECTIONS).filter(([title]) => all || names.includes(title.toLowerCase()))
-  return shown.map(([title, fields]) => `# ${title}\r\n${linesOf(fields(session))}`).join('\r\n')
+/** Whether a section is wanted. No name, `all`, `default` and `everything` mean all sections. */
+const isWanted = (title: string, wanted: readonly string[]): boolean =>
+  wanted.length === 0 ||
+  wanted.some((name) => ['all', 'default', 'everything', title.toLowerCase()].includes(name.toLowerCase()))
+
+/** Writes the wanted sections. */
+export function informationOf(
+  session: RedisSession,
+  wanted: readonly string[],
+  counts = countsHere(session),
+): string {
+  const shown = Object.entries(SECTIONS).filter(([title]) => isWanted(title, wanted))
+  return shown.map(([title, fields]) => `# ${title}\r\n${linesOf(fields(session, counts))}`).join('\r\n')
+}
+
+/** Counts the keys before it answers, if this server's replicas do not know their number. Null: they do. */
+export function informLater(session: RedisSession, wanted: readonly string[]): Promise<Answer> | null {
+  if (!isWanted('Keyspace', wanted) || !mayCount(session) || totalHere(session) !== null) return null
+  const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
+  const counted = isNamed ? countsByDatabase(session, Number.POSITIVE_INFINITY) : countSoon(session)
+  return counted.then((counts) => (reply) => reply.verbatim(informationOf(session, wanted, counts)))
+}
+
+/** Counts the keys if that is quick. */
+function countSoon(session: RedisSession): Promise<KeyCounts> {
+  return new Promise((resolve) => {
+    const timer = session.door.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
+    countsByDatabase(session, PAGE_KEYS)
+      .then(resolve, (error: unknown) =>
+        error instanceof ReplyError ? resolve(null) : session.door.onBug(error),
+      )
+      .finally(() => timer.cancel())
+  })
 }

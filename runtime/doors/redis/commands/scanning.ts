@@ -1,119 +1,60 @@
-/** Commands on all keys of the chains that a server leads or, if it is a replica, follows. */
+/** Commands on all keys that a connection finds at its port (keyspace.ts). */
+import type { Scanned } from '../../../../client/scan.ts'
+import { sleep } from '../../../../client/sleep.ts'
 import { rootOf } from '../../../../protocol/collections.ts'
-import type { ReadCommand } from '../../../../protocol/commands.ts'
-import { asKey, type ChainId, type Key } from '../../../../protocol/ids.ts'
-import { slotOf } from '../../../../protocol/slots.ts'
-import { anchorIn, anchorOf, type Cursors, isOfChain, type ScanPlace } from '../cursors.ts'
-import { endOfDatabase, isOfOthers, OTHERS } from '../databases.ts'
+import type { WriteResult } from '../../../../protocol/commands.ts'
+import { StoreError } from '../../../../protocol/errors.ts'
+import type { Key } from '../../../../protocol/ids.ts'
+import { commonRanges, joinRanges, SLOT_COUNT } from '../../../../protocol/slots.ts'
+import { ask } from '../chain-access.ts'
+import { anchorIn, anchorOf, type Cursors, type ScanPosition } from '../cursors.ts'
 import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
+import {
+  asReplyError,
+  databaseKeys,
+  MOVE_PATIENCE_MS,
+  PAGE_KEYS,
+  shownRoutes,
+  shownSlots,
+  storedKeys,
+  totalHere,
+  totalOfChains,
+} from '../keyspace.ts'
 import { integer, toInt64 } from '../numbers.ts'
-import { maySee, readableWithin } from '../permissions.ts'
+import { maySee } from '../permissions.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
+import { type Answer, isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
-import type { Route } from '../topology.ts'
 
-const PAGE_KEYS = 1000
 const DELETE_KEYS = 500
+const DELETE_RETRY_MS = 50
 const COUNT = 10
-const NO_PREFIX = ''
-const NOTHING = new Uint8Array(0)
+/** The anchor of a cursor is nearly always close to where this server was, so it is sought in short pages. */
+const NEAR_KEYS = 64
 /** Longest reply of KEYS. */
 const KEYS_BYTES_MAX = LIMITS.outputBytesMax / 2
 
-/** The chains whose keys clients find at this server, in order of their names. */
-export function scannedRoutes(session: Pick<RedisSession, 'door' | 'follows'>): Route[] {
-  const { routes } = session.door.topology
-  const shown = session.door.proxies
-    ? routes
-    : routes.filter(({ isHead, isReader }) => (isReplica(session) ? isReader && !isHead : isHead))
-  return [...shown].sort((a, b) => (a.chain < b.chain ? -1 : 1))
-}
-
-interface Page {
-  readonly keys: readonly Key[]
-  /** The types of those keys that hold no string. */
-  readonly types: ReadonlyMap<Key, string>
-  readonly more: boolean
-}
-
-const NO_TYPES: Page['types'] = new Map()
-
-type Scan = Extract<ReadCommand, { type: 'scan' }>
-
-async function anyPage({ door }: RedisSession, chain: ChainId, command: Scan): Promise<Page> {
-  const page = await door.read(chain, command)
-  if (page.type !== 'page') return { keys: [], types: NO_TYPES, more: false }
-  const types = new Map<Key, string>()
-  page.keys.forEach((key, i) => {
-    const root = rootOf(page.values[i]?.value ?? NOTHING)
-    if (root !== null) types.set(key, root.type)
-  })
-  return { keys: page.keys, types, more: page.more }
-}
-
-/** Reads a page of keys and leaves out those of other databases. */
-async function ownPage(session: RedisSession, chain: ChainId, command: Scan): Promise<Page> {
-  const page = await anyPage(session, chain, command)
-  if (!session.door.proxies || session.area !== '' || !page.keys.some(isOfOthers)) return page
-  const keys = page.keys.filter((key) => !isOfOthers(key))
-  const last = page.keys.at(-1)
-  if (keys.length > 0 || !page.more || last === undefined) return { ...page, keys }
-  return ownPage(session, chain, { ...command, after: endOfDatabase(last) })
-}
-
-/**
- * Reads a page of keys of the session's database. It only looks at keys that the user may read, so that
- * neither cursors nor time tell how many others there are.
- */
-async function pageOf(
-  session: RedisSession,
-  { chain }: Pick<Route, 'chain'>,
-  after: Key | null,
-  { prefix, limit }: { prefix: string; limit: number },
-): Promise<Page> {
-  const keys: Key[] = []
-  const types = new Map<Key, string>()
-  const areas = readableWithin(session.principal, asKey(session.area + prefix))
-  for (const area of areas) {
-    if (after !== null && area < after && !after.startsWith(area)) continue
-    const command = { type: 'scan', prefix: area, after, limit: limit - keys.length } as const
-    const page = await ownPage(session, chain, command)
-    keys.push(...page.keys)
-    for (const [key, type] of page.types) types.set(key, type)
-    if (page.more || keys.length >= limit) return { keys, types, more: page.more || area !== areas.at(-1) }
-  }
-  return { keys, types, more: false }
-}
-
-/** Reads every key, page by page. */
-async function* everyKey(
-  session: RedisSession,
-  prefix: string,
-  routes: readonly Route[] = scannedRoutes(session),
-): AsyncGenerator<Key> {
-  for (const route of routes) {
-    let after: Key | null = null
-    for (let more = true; more; ) {
-      if (session.queue.isOver) await session.queue.pause()
-      if (session.closed) return
-      const page: Page = await pageOf(session, route, after, { prefix, limit: PAGE_KEYS })
-      yield* page.keys
-      after = page.keys.at(-1) ?? null
-      more = page.more && after !== null
-    }
-  }
-}
-
 const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
+
+/** A key and its chain, without the value, which may be large. */
+type Found = Pick<Scanned, 'chain' | 'key'>
+
+/** Takes the first keys of a scan. */
+async function firstOf(scan: AsyncIterable<Scanned>, count: number): Promise<Found[]> {
+  const found: Found[] = []
+  if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
+  return found
+}
 
 async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
   const found: string[] = []
   let bytes = 0
-  for await (const key of everyKey(session, prefixOf(pattern))) {
-    if (session.queue.isOver) await session.queue.pause()
+  for await (const { key } of databaseKeys(session, {
+    slots: shownSlots(session),
+    prefix: prefixOf(pattern),
+  })) {
     const name = nameOf(session, key)
     if (!matchesGlob(pattern, name) || !maySee(session.principal, key)) continue
     found.push(name)
@@ -144,53 +85,46 @@ function scanOptions(args: Args): ScanOptions {
   return { pattern, count, type }
 }
 
-/** Looks for the key that an anchor stands for. @returns the place before it; null if the key was deleted. */
+/** Looks for the key that an anchor stands for. @returns the position before it; null if it was deleted. */
 async function findAnchor(
   session: RedisSession,
-  start: ScanPlace,
+  start: ScanPosition,
   anchor: number,
-): Promise<ScanPlace | null> {
-  const { chain } = start
+): Promise<ScanPosition | null> {
   let { after } = start
-  // The key is nearly always close, so begin with a short page.
-  for (let limit = 32, more = true; more; limit = Math.min(2 * limit, PAGE_KEYS)) {
-    const page: Page = await pageOf(session, start, after, { prefix: NO_PREFIX, limit })
-    for (const key of page.keys) {
-      if (anchorOf(chain, key) === anchor) return { chain, after }
-      if (session.queue.isOver) await session.queue.pause()
-      after = key
-    }
-    more = page.more && page.keys.length > 0
+  for await (const { key } of databaseKeys(session, {
+    ...start,
+    count: after === null ? PAGE_KEYS : NEAR_KEYS,
+  })) {
+    if (anchorOf(key) === anchor) return { slots: start.slots, after }
+    after = key
   }
   return null
 }
 
 /**
- * Finds the place where a scan goes on. The scan of a chain begins again if the next key was deleted and
- * another server gave the last answer. It then shows keys twice, which SCAN may do, and leaves none out.
+ * Finds the position at which a scan goes on. The scan begins again if the next key was deleted and another
+ * server gave the last answer. It then shows keys twice, which SCAN may do, and leaves none out.
  */
-async function placeOf(
-  session: RedisSession,
-  all: readonly ScanPlace[],
-  { cursor, cursors }: { readonly cursor: string; readonly cursors: Cursors },
-): Promise<ScanPlace | null> {
-  if (cursor === '0' || all.length === 0) return all[0] ?? null
-  if (!cursors.isOwn(cursor)) throw new ReplyError('ERR invalid cursor')
+async function positionOf(session: RedisSession, cursor: string, cursors: Cursors): Promise<ScanPosition> {
+  const shown = shownSlots(session)
+  if (cursor === '0') return { slots: shown, after: null }
   const last = cursors.lastOf(cursor)
-  if (last?.isExact === true) return last.place
-  const starts = all.filter(({ chain }) => isOfChain(cursor, chain))
-  const [first] = starts
-  if (first === undefined)
-    throw new ReplyError('ERR invalid cursor: it is of another shard. Scan each master by itself')
-  const anchor = anchorIn(cursor)
-  const begun = starts.find(({ chain }) => anchorOf(chain, null) === anchor)
-  if (begun !== undefined) return begun
-  const near = starts.some(({ chain }) => chain === last?.place.chain) ? last : null
-  for (const start of near === null ? starts : [near.place, ...starts]) {
-    const place = await findAnchor(session, start, anchor)
-    if (place !== null) return place
+  if (last?.isExact === true) return last.position
+  // After a failover, the chain of the scan may be one among several at this port.
+  const ofChains = session.door.proxies
+    ? []
+    : shownRoutes(session).map(({ config }) => joinRanges(config.slots))
+  const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
+  if (fitting.length === 0) {
+    const hint = session.door.topology.routes.length > 1 && !session.door.proxies
+    throw new ReplyError(
+      `ERR invalid cursor${hint ? ': it is of another shard. Scan each master by itself' : ''}`,
+    )
   }
-  return first
+  const start = { slots: joinRanges(fitting.flat()), after: null }
+  const near = last && (await findAnchor(session, { ...start, after: last.position.after }, anchorIn(cursor)))
+  return near ?? (await findAnchor(session, start, anchorIn(cursor))) ?? start
 }
 
 async function scan(session: RedisSession, args: Args): Promise<Answer> {
@@ -200,37 +134,19 @@ async function scan(session: RedisSession, args: Args): Promise<Answer> {
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')
   const { pattern, count, type } = scanOptions(args)
   const cursors = door.cursorsOf(principal)
-  const starts: ScanPlace[] = scannedRoutes(session).map(({ chain }) => ({ chain, after: null }))
-  const place = await placeOf(session, starts, { cursor, cursors })
-  if (place === null) return sayPage('0', [])
-  const { keys, types, next } = await someKeys(session, place, Math.min(count, PAGE_KEYS))
+  const position = await positionOf(session, cursor, cursors)
   const shown: string[] = []
-  for (const key of keys) {
+  let { after } = position
+  let left = Math.min(count, PAGE_KEYS)
+  for await (const { key, value } of databaseKeys(session, { ...position, count: left + 1 })) {
+    if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    after = key
     const name = nameOf(session, key)
-    const isWanted = type === null || type === (types.get(key) ?? 'string')
+    const isWanted = type === null || type === (rootOf(value.value)?.type ?? 'string')
     if (isWanted && (pattern === null || matchesGlob(pattern, name)) && maySee(principal, key))
       shown.push(name)
-    if (session.queue.isOver) await session.queue.pause()
   }
-  const following = starts[starts.findIndex(({ chain }) => chain === place.chain) + 1]
-  const goesOn = next === null ? following : { chain: place.chain, after: keys.at(-1) ?? null }
-  return sayPage(goesOn === undefined ? '0' : cursors.add(cursor, goesOn, next), shown)
-}
-
-/** Reads some keys, and the one that follows them; null if they are the last of the chain. */
-async function someKeys(
-  session: RedisSession,
-  place: ScanPlace,
-  count: number,
-): Promise<Omit<Page, 'more'> & { readonly next: Key | null }> {
-  const page = await pageOf(session, place, place.after, { prefix: NO_PREFIX, limit: count + 1 })
-  const { keys, types, more } = page
-  const last = keys.at(-1)
-  if (last === undefined || (!more && keys.length <= count)) return { keys, types, next: null }
-  if (keys.length > 1) return { keys: keys.slice(0, -1), types, next: last }
-  // A single long value may fill a page: read the next key by itself.
-  const [next = null] = (await pageOf(session, place, last, { prefix: NO_PREFIX, limit: 1 })).keys
-  return { keys, types, next }
+  return sayPage('0', shown)
 }
 
 const sayPage =
@@ -241,82 +157,83 @@ const sayPage =
     reply.texts(shown)
   }
 
-/** Picks a random key among the first ones of a random chain. */
+/** Picks a random key among the first ones. */
 async function randomKey(session: RedisSession): Promise<Answer> {
-  const routes = scannedRoutes(session)
-  const start = Math.floor(session.door.ports.rng.next() * Math.max(1, routes.length))
-  for (let i = 0; i < routes.length; i++) {
-    const route = routes[(start + i) % routes.length] as Route
-    const [low] = (await pageOf(session, route, null, { prefix: NO_PREFIX, limit: 1 })).keys
-    if (low === undefined) continue
-    const count = session.door.store.keyCount(route.chain) ?? PAGE_KEYS
-    const page = await pageOf(session, route, null, { prefix: NO_PREFIX, limit: Math.min(count, PAGE_KEYS) })
-    const key = page.keys[Math.floor(session.door.ports.rng.next() * page.keys.length)] ?? low
-    return (reply) => reply.text(nameOf(session, key))
-  }
-  return (reply) => reply.null()
+  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS)
+  const picked = first[Math.floor(session.door.ports.rng.next() * first.length)]
+  return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
 
-export function databaseSize(session: RedisSession): number {
-  let count = 0
-  for (const { chain } of scannedRoutes(session)) count += session.door.store.keyCount(chain) ?? 0
-  return count
+async function countKeys(session: RedisSession): Promise<Answer> {
+  const total = session.area === '' ? await totalOfChains(session) : null
+  let scanned = 0
+  if (total === null) for await (const _ of databaseKeys(session, { slots: shownSlots(session) })) scanned++
+  return (reply) => reply.integer(total ?? scanned)
+}
+
+const countInTransaction: Now = (session, _, reply) => {
+  const total = totalHere(session)
+  if (total === null)
+    throw new ReplyError('ERR slots have just moved: for a moment, DBSIZE only works outside MULTI')
+  reply.integer(total)
 }
 
 /**
- * Counts the keys of one database. Without other databases, the replicas of this server know their number.
+ * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
+ * between the read of a page and its deletion, that page is read again.
  */
-async function countKeys(session: RedisSession): Promise<Answer> {
-  const { store } = session.door
-  let count = 0
-  for (const route of scannedRoutes(session)) {
-    const { chain } = route
-    const held = session.area === '' ? store.keyCount(chain) : null
-    const others = await anyPage(session, chain, {
-      type: 'scan',
-      prefix: OTHERS.prefix,
-      after: null,
-      limit: 1,
-    })
-    if (held !== null && others.keys.length === 0) count += held
-    else for await (const _ of everyKey(session, NO_PREFIX, [route])) count++
-  }
-  return (reply) => reply.integer(count)
-}
-
-/** Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. */
 async function flush(session: RedisSession, args: Args): Promise<Answer> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) syntaxError()
-  const { door } = session
-  const everywhere = args.lower(0) === 'flushall'
   if (isReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
-  for (const route of scannedRoutes(session)) {
-    let after: Key | null = null
-    for (let more = true; more; ) {
-      const page: Page = everywhere
-        ? await anyPage(session, route.chain, { type: 'scan', prefix: asKey(''), after, limit: DELETE_KEYS })
-        : await pageOf(session, route, after, { prefix: NO_PREFIX, limit: DELETE_KEYS })
-      const writes = page.keys.map((key) => ({ type: 'delete' as const, key }))
-      if (writes.length > 0)
-        await door.write(route.chain, { type: 'transaction', compares: [], reads: [], writes })
-      after = page.keys.at(-1) ?? null
-      more = page.more && after !== null
+  const keysOf = args.lower(0) === 'flushall' ? storedKeys : databaseKeys
+  const slots = shownSlots(session)
+  const { timers } = session.door.ports
+  let after: Key | null = null
+  let advancedAtMs = timers.nowMs()
+  let hasBegun = false
+  try {
+    for (;;) {
+      const page: Found[] = await firstOf(keysOf(session, { slots, after, count: DELETE_KEYS }), DELETE_KEYS)
+      if (page.length === 0) return (reply) => reply.ok()
+      hasBegun = true
+      try {
+        await deleteKeys(session, page)
+        after = page.at(-1)?.key ?? null
+        advancedAtMs = timers.nowMs()
+      } catch (error) {
+        if (!isMoved(error) || timers.nowMs() - advancedAtMs > MOVE_PATIENCE_MS) throw error
+        await sleep(timers, DELETE_RETRY_MS)
+      }
     }
+  } catch (cause) {
+    const error = asReplyError(session.door, cause)
+    if (!hasBegun || !(error instanceof ReplyError)) throw error
+    throw new ReplyError(`UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`)
   }
-  return (reply) => reply.ok()
+}
+
+const isMoved = (error: unknown): boolean =>
+  error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
+
+/** @throws {StoreError} the first failure. No deletion is under way then. */
+async function deleteKeys({ door: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
+  for (const chain of new Set(found.map((each) => each.chain))) {
+    const writes = found
+      .filter((each) => each.chain === chain)
+      .map(({ key }) => ({ type: 'delete' as const, key }))
+    const command = { type: 'transaction', compares: [], reads: [], writes } as const
+    await ask<WriteResult>(store, (done) => store.write(chain, command, done))
+  }
 }
 
 /** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
 export async function keysInSlot(session: RedisSession, args: Args): Promise<Key[]> {
   const slot = Number(toInt64(args.text(2)) ?? -1n)
-  if (slot < 0 || slot > 16_383) throw new ReplyError('ERR Invalid slot')
+  if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
   const most = args.count > 3 ? Number(toInt64(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
   if (most < 0) throw new ReplyError('ERR Invalid number of keys')
-  const found: Key[] = []
-  for await (const key of everyKey(session, NO_PREFIX)) {
-    if (slotOf(key) === slot && found.push(key) >= most) break
-  }
-  return found.slice(0, most)
+  const slots = commonRanges(shownSlots(session), [[slot, slot]])
+  return (await firstOf(databaseKeys(session, { slots }), most)).map(({ key }) => key)
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic' } as const
@@ -332,7 +249,8 @@ export const SCAN_COMMANDS: readonly SessionCommand[] = [
     flags: ['readonly', 'fast'],
     group: 'server',
     summary: 'Counts the keys.',
-    now: (session, _, reply) => reply.integer(databaseSize(session)),
+    now: countInTransaction,
+    later: countKeys,
     task: countKeys,
   },
   { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', task: flush },

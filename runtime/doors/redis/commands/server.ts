@@ -7,7 +7,7 @@ import type { Args } from '../request-reader.ts'
 import { isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
-import { asMaster, asReplica, informationOf } from './information.ts'
+import { asMaster, asReplica, informationOf, informLater } from './information.ts'
 
 const NO_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -144,6 +144,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     arity: -1,
     summary: 'Describes the server and its work.',
     now: (session, args, reply) => reply.verbatim(informationOf(session, args.texts(1))),
+    later: (session, args) => informLater(session, args.texts(1)),
   },
   {
     ...FAST,

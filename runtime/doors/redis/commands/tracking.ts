@@ -4,7 +4,7 @@ import type { TrackingMode } from '../client-state.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import type { Now, RedisSession } from '../session.ts'
+import type { Answer, Now, RedisSession } from '../session.ts'
 import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */
@@ -82,6 +82,14 @@ const setTracking: Now = (session, args, reply) => {
     throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${otherwise}`)
   tracking.begin(session, mode)
   reply.ok()
+}
+
+/** Lets CLIENT TRACKING ON wait for the feed, so that the client need not forget its first reads. */
+export const trackLater = (session: RedisSession, args: Args): Promise<Answer> | null => {
+  if (args.count < 3 || args.lower(1) !== 'tracking' || args.upper(2) !== 'ON') return null
+  const { door } = session
+  const answer: Answer = (reply) => door.answer(reply, () => setTracking(session, args, reply))
+  return door.changes.untilBegun()?.then(() => answer) ?? null
 }
 
 const setCaching: Now = (session, args, reply) => {
