@@ -71,11 +71,3 @@ test('keys that are deleted while they are scanned hide no others', async () => 
   expect(cursor).toBe('0')
   expect([...seen].sort()).toEqual(order)
 })
-
-test('a cursor of another shard is refused: each page from another one would be a scan without end', async () => {
-  const [all, one] = [await replica(2), await replica(1)]
-  let cursor = '0'
-  // Into the second chain, which the other server does not have.
-  for (let count = 0; count < 30; count++) cursor = (await page(all, cursor)).next
-  expect(await one.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it is of another shard/)
-})

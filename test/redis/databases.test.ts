@@ -1,8 +1,8 @@
 /** Databases of plain clients, at a door that answers for all chains: `redis://host/1`. */
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { RedisWire } from '../support/redis-wire.ts'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -92,4 +92,27 @@ test('no transaction spans databases, and there are as many as CONFIG GET says',
   await client.connect()
   expect(await client.get('b')).toBe('x')
   client.destroy()
+})
+
+test('a proxy describes itself as redis-server does without cluster mode', async () => {
+  const real = await startRealRedis({ cluster: false })
+  onTestFinished(() => real.stop())
+  const requests = [
+    ...['READONLY', 'READWRITE', 'ASKING', 'CONFIG GET cluster-enabled', 'INFO cluster', 'ROLE', 'CLUSTER'],
+    ...['INFO', 'SLOTS', 'NODES', 'HELP', 'KEYSLOT a', 'KEYSLOT', 'COUNTKEYSINSLOT 1', 'GETKEYSINSLOT 1', 'foo'].map(
+      (rest) => `CLUSTER ${rest}`,
+    ),
+  ]
+  const answersAt = async (port: number) => {
+    const wire = await RedisWire.open(port)
+    const answers: unknown[] = []
+    for (const request of requests) answers.push(await wire.ask(...request.split(' ')))
+    await wire.ask('SELECT', '3')
+    answers.push((await wire.ask('HELLO')).match(/mode\r\n.*\r\n.*/)?.[0])
+    answers.push((await wire.ask('INFO')).match(/(redis_mode|connected_slaves):.*/g))
+    answers.push((await wire.ask('CLIENT', 'INFO')).match(/ db=\d+/)?.[0])
+    wire.close()
+    return answers
+  }
+  expect(await answersAt(solo.door.port)).toEqual(await answersAt(real.port))
 })

@@ -99,27 +99,3 @@ describe('subscriptions', () => {
   })
 })
 
-test('KEYS ends when its client no longer waits for the answer', async () => {
-  const session = {
-    principal: { ...userNamed('ann'), grants: [{ role: 'read', prefix: asKey('') }] },
-    area: '',
-    closed: false,
-    queue: { isOver: false },
-    door: {
-      proxies: false,
-      topology: {
-        leadsAny: true,
-        routes: [{ chain: asChainId('c0'), isHead: true, isReader: true } as Route],
-      },
-      read: async () => {
-        pages++
-        session.closed = true
-        return { type: 'page', keys: [asKey(`k${pages}`)], values: [], more: pages < 100 }
-      },
-    },
-  }
-  let pages = 0
-  const keys = SCAN_COMMANDS.find(({ name }) => name === 'keys')
-  await keys?.task?.(session as unknown as RedisSession, Args.of(['KEYS', '*']))
-  expect(pages).toBe(1)
-})

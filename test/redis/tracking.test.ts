@@ -104,7 +104,6 @@ async function toldAfter(
   await writer.ask('MSET', 'a', '1', 'b', '1', END, '1')
   await reader.ask('HELLO', '3')
   await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
-  await vi.waitFor(() => expect(port === real.port || solo.door.tracking.isReady).toBe(true))
   const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', END], ['ECHO', 'all sent']]
   reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
   const heard: string[] = []

@@ -26,9 +26,9 @@ import {
 } from '../../../protocol/slots.ts'
 import type { EventLoop, Timer } from '../../../protocol/timers.ts'
 import { ask, configOf, mapOf, slotsOf } from './chain-access.ts'
+import { Slice, type Slices } from './slice.ts'
 import type { RedisStore } from './store.ts'
 import type { Topology } from './topology.ts'
-import { Slice, type Slices } from './slice.ts'
 
 export interface ChangeListener {
   /** Whether any client needs the changes now. */

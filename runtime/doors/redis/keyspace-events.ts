@@ -53,7 +53,8 @@ const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> =
 }
 
 function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly Event[] {
-  if (field !== null && type !== null && type !== 'string') return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+  if (field !== null && type !== null && type !== 'string')
+    return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
   if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
   if (isRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
   return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
@@ -99,7 +100,9 @@ export class KeyspaceEvents implements ChangeListener {
     const { proxies, store, topology } = this.#door
     if (proxies) return store.chains.filter(({ removed }) => !removed)
     const { routes, leadsAny } = topology
-    return routes.filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny)).map(({ config }) => config)
+    return routes
+      .filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny))
+      .map(({ config }) => config)
   }
 
   onChanges(items: readonly FeedItem[]): void {

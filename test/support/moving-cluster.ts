@@ -1,0 +1,220 @@
+/**
+ * Real data servers in this process, each with a proxy and a port for cluster clients, and a network in
+ * memory. The test is the configuration manager, and it can advance the listeners' clocks.
+ */
+import { vi } from 'vitest'
+import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
+import { joinRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
+import { LocalStore } from '../../runtime/doors/redis/local-store.ts'
+import { type NodeDoor, openRedisDoor } from '../../runtime/doors/redis/node-door.ts'
+import { nodeRedisPorts } from '../../runtime/doors/redis/node-ports.ts'
+import { proceduresOf } from '../../runtime/doors/redis/program.ts'
+import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
+import { ProxyStore } from '../../runtime/doors/redis/proxy-store.ts'
+import type { RedisStore } from '../../runtime/doors/redis/store.ts'
+import { DataServer } from '../../runtime/server/data-server.ts'
+import { carrierOver } from '../../runtime/server/outgoing.ts'
+import { createMemoryNetwork } from './memory-network.ts'
+import { RedisWire } from './redis-wire.ts'
+import { portsWithoutDisk } from './solo-server.ts'
+
+export const PATIENCE = { timeout: 20_000, interval: 5 }
+const INCARNATION = asIncarnation(1)
+const IDS = ['n1', 'n2', 'n3']
+
+interface Node {
+  readonly server: DataServer
+  readonly doors: Readonly<Record<'proxy' | 'cluster', NodeDoor>>
+}
+
+export class MovingCluster {
+  readonly network = createMemoryNetwork()
+  /** Servers that hear of no new configuration from the manager. */
+  readonly uninformed = new Set<string>()
+  readonly #nodes = new Map<string, Node>()
+  readonly #configs = new Map<string, ChainConfig>()
+  readonly #reports = new Map<string, ReplicaReport>()
+  readonly #wires: RedisWire[] = []
+  /** The name of each proxy's client in the network. */
+  readonly #clients = new Map<string, string>()
+  readonly #bugs: unknown[] = []
+  #skippedMs = 0
+
+  /** @param chains - the members and slots of c0, c1 and so on. */
+  static async start(chains: readonly (readonly [string[], SlotRange[]])[]): Promise<MovingCluster> {
+    const cluster = new MovingCluster()
+    for (const id of IDS) await cluster.#open(id)
+    for (const { server } of cluster.#nodes.values())
+      for (const [id, { doors }] of cluster.#nodes)
+        server.learnServer({
+          server: asServerId(id),
+          incarnation: INCARNATION,
+          host: '127.0.0.1',
+          port: 1,
+          httpPort: 1,
+          redisPort: doors.cluster.port,
+          zone: '',
+          dataId: id,
+          holds: {},
+          draining: false,
+        })
+    for (const [i, [servers, slots]] of chains.entries()) cluster.addChain(`c${i}`, servers, slots)
+    return cluster
+  }
+
+  async #open(id: string): Promise<void> {
+    const onBug = (error: unknown) => void this.#bugs.push(error)
+    const timers = { ...nodeRedisPorts.timers, nowMs: () => performance.now() + this.#skippedMs }
+    const programs = new ProgramHost({ ...nodeRedisPorts, timers })
+    const server = new DataServer(
+      {
+        id: asServerId(id),
+        incarnation: INCARNATION,
+        clusterId: 'memory',
+        fsync: 'never',
+        procedures: proceduresOf(programs),
+        onReport: (chain, report) => this.#reports.set(`${chain} ${id}`, report),
+        onStorageFailed: onBug,
+      },
+      portsWithoutDisk(onBug),
+    )
+    const events = { onBody: server.incoming.onBody, onDown: (peer: string) => server.onDown(peer) }
+    server.listen(carrierOver(this.network.open(id, events), { messages: 0, bodies: 0, bytes: 0 }), null)
+    server.renewLease(Number.MAX_SAFE_INTEGER)
+    const open = (store: RedisStore, proxies: boolean) =>
+      openRedisDoor({
+        store,
+        programs,
+        proxies,
+        host: '127.0.0.1',
+        port: 0,
+        replicaPort: 0,
+        version: 'test',
+        onProtocolError: () => {},
+        onBug,
+      })
+    const proxy = new ProxyStore({
+      local: new LocalStore(server),
+      ports: programs.ports,
+      address: null,
+      dial: (self, handlers) => {
+        this.#clients.set(id, self)
+        return this.network.open(self, handlers)
+      },
+    })
+    const doors = { proxy: await open(proxy, true), cluster: await open(new LocalStore(server), false) }
+    this.#nodes.set(id, { server, doors })
+  }
+
+  node(id: string): Node {
+    const node = this.#nodes.get(id)
+    if (node === undefined) throw new Error(`there is no server ${id}`)
+    return node
+  }
+
+  async connect(id: string, kind: 'proxy' | 'cluster' | 'replica' = 'proxy'): Promise<RedisWire> {
+    const { doors } = this.node(id)
+    const wire = await RedisWire.open(kind === 'replica' ? doors.cluster.replicaPort : doors[kind].port)
+    this.#wires.push(wire)
+    return wire
+  }
+
+  /** Advances the clocks of the listeners and proxies, but not those of the replicas. */
+  skip(ms: number): void {
+    this.#skippedMs += ms
+  }
+
+  /** Cuts a server and its proxy off from the manager and the other servers, and ends its lease. */
+  cutOff(id: string): void {
+    this.uninformed.add(id)
+    this.node(id).server.dropLease()
+    for (const own of [id, this.#clients.get(id) ?? id])
+      for (const other of IDS) if (other !== id) this.network.break(own, other)
+  }
+
+  addChain(name: string, servers: readonly string[], slots: readonly SlotRange[] = []): void {
+    const members = servers.map((server) => memberOf(server, true))
+    this.#publish({ chain: asChainId(name), epoch: asEpoch(0), members, joining: null, slots })
+  }
+
+  removeChain(name: string): void {
+    this.#publish({ ...this.#config(name), members: [], removed: true })
+  }
+
+  dropMember(name: string, id: string): void {
+    const config = this.#config(name)
+    this.#publish({ ...config, members: config.members.filter(({ server }) => server !== id) })
+  }
+
+  async addMember(name: string, id: string): Promise<void> {
+    const { members } = this.#config(name)
+    const reached = (state: string) => this.#reported(name, id, (report) => report.state === state)
+    this.#publish({ ...this.#config(name), joining: { server: asServerId(id), incarnation: INCARNATION } })
+    await reached('synced')
+    this.#publish({ ...this.#config(name), joining: null, members: [...members, memberOf(id, false)] })
+    await reached('serving')
+    this.#publish({ ...this.#config(name), members: [...members, memberOf(id, true)] })
+  }
+
+  async move(from: string, to: string, slots: readonly SlotRange[]): Promise<void> {
+    const number = 1 + Math.max(...[...this.#configs.values()].map(lastMoveOf))
+    const moving = { number, from: asChainId(from), to: asChainId(to), slots }
+    const [source, target] = [this.#config(from), this.#config(to)]
+    this.#publish({ ...source, moving }, { ...target, moving })
+    let givenUpTo = 0
+    for (const { chain, members } of [source, target])
+      for (const { server } of members) {
+        const { took } = await this.#reported(chain, server, (report) => report.took?.move === number)
+        givenUpTo = took?.version ?? givenUpTo
+      }
+    const moved = (other: ChainId) => ({ number, with: other })
+    this.#publish(
+      { ...source, slots: rangesWithout(source.slots, slots), moved: moved(target.chain), givenUpTo },
+      { ...target, slots: joinRanges([...target.slots, ...slots]), moved: moved(source.chain) },
+    )
+  }
+
+  /** @throws a bug of a server or listener. */
+  async close(): Promise<void> {
+    for (const wire of this.#wires) wire.close()
+    for (const { doors } of this.#nodes.values()) for (const door of Object.values(doors)) await door.close()
+    for (const { server } of this.#nodes.values()) await server.stop()
+    if (this.#bugs.length > 0) throw this.#bugs[0]
+  }
+
+  #config(name: string): ChainConfig {
+    const config = this.#configs.get(name)
+    if (config === undefined) throw new Error(`there is no chain ${name}`)
+    return config
+  }
+
+  /** Gives each configuration its next epoch. */
+  #publish(...configs: readonly ChainConfig[]): void {
+    for (const config of configs) {
+      const epoch = asEpoch((this.#configs.get(config.chain)?.epoch ?? 0) + 1)
+      this.#configs.set(config.chain, { ...config, epoch })
+      for (const [id, { server }] of this.#nodes)
+        if (!this.uninformed.has(id)) void server.learnConfig({ ...config, epoch })
+    }
+  }
+
+  #reported(chain: string, id: string, isWanted: (report: ReplicaReport) => boolean): Promise<ReplicaReport> {
+    return vi.waitUntil(() => {
+      const report = this.#reports.get(`${chain} ${id}`)
+      return report?.epoch === this.#config(chain).epoch && isWanted(report) && report
+    }, PATIENCE)
+  }
+}
+
+const memberOf = (id: string, serving: boolean) => ({
+  server: asServerId(id),
+  incarnation: INCARNATION,
+  serving,
+  leaving: false,
+})
+
+/** The texts and numbers in a reply, without its structure. */
+export const wordsOf = (reply: string): string[] =>
+  reply.split('\r\n').filter((line) => line !== '' && !/^[$*>]/.test(line))
