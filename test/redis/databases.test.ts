@@ -99,9 +99,17 @@ test('a proxy describes itself as redis-server does without cluster mode', async
   onTestFinished(() => real.stop())
   const requests = [
     ...['READONLY', 'READWRITE', 'ASKING', 'CONFIG GET cluster-enabled', 'INFO cluster', 'ROLE', 'CLUSTER'],
-    ...['INFO', 'SLOTS', 'NODES', 'HELP', 'KEYSLOT a', 'KEYSLOT', 'COUNTKEYSINSLOT 1', 'GETKEYSINSLOT 1', 'foo'].map(
-      (rest) => `CLUSTER ${rest}`,
-    ),
+    ...[
+      'INFO',
+      'SLOTS',
+      'NODES',
+      'HELP',
+      'KEYSLOT a',
+      'KEYSLOT',
+      'COUNTKEYSINSLOT 1',
+      'GETKEYSINSLOT 1',
+      'foo',
+    ].map((rest) => `CLUSTER ${rest}`),
   ]
   const answersAt = async (port: number) => {
     const wire = await RedisWire.open(port)

@@ -87,7 +87,9 @@ test.each(SERVERS)('a cursor at the proxy of %s lives across moves in both direc
 })
 
 test('the cursor of one proxy works at another one after a move', async () => {
-  const [cursor = '', ...first] = wordsOf(await (await cluster.connect('n1')).ask('SCAN', '0', 'COUNT', '150'))
+  const [cursor = '', ...first] = wordsOf(
+    await (await cluster.connect('n1')).ask('SCAN', '0', 'COUNT', '150'),
+  )
   await cluster.move('c1', 'c0', [[8192, 16_000]])
   const [end, ...rest] = wordsOf(await (await cluster.connect('n3')).ask('SCAN', cursor, 'COUNT', '150'))
   expect([end, ...first, ...rest]).toEqual(['0', ...KEYS])
@@ -111,7 +113,10 @@ test('each master counts its own keys at once after a move', async () => {
   const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   const left = KEYS.filter((key) => slotOf(asKey(key)) > 12_000).length
-  expect([await second.ask('DBSIZE'), await first.ask('DBSIZE')]).toEqual([`:${left}\r\n`, `:${200 - left}\r\n`])
+  expect([await second.ask('DBSIZE'), await first.ask('DBSIZE')]).toEqual([
+    `:${left}\r\n`,
+    `:${200 - left}\r\n`,
+  ])
   expect(await second.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
   const moved = KEYS.find((key) => slotOf(asKey(key)) >= 8192 && slotOf(asKey(key)) <= 12_000) ?? ''
   const slot = String(slotOf(asKey(moved)))
@@ -122,7 +127,9 @@ test('each master counts its own keys at once after a move', async () => {
 test('the scan of a master follows its slots, or says that it cannot', async () => {
   const second = await cluster.connect('n2', 'cluster')
   const ofSecond = KEYS.filter((key) => slotOf(asKey(key)) >= 8192)
-  expect(await scan(second, (page) => page === 0 && cluster.move('c1', 'c0', [[8192, 12_000]]))).toEqual(ofSecond)
+  expect(await scan(second, (page) => page === 0 && cluster.move('c1', 'c0', [[8192, 12_000]]))).toEqual(
+    ofSecond,
+  )
   const first = await cluster.connect('n1', 'cluster')
   expect(await scan(first, (page) => page === 0 && cluster.move('c0', 'c1', [[0, 4000]]))).toEqual([
     '-ERR some slots have left this server during the scan; begin it again',

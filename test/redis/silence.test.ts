@@ -195,7 +195,13 @@ test('PUBSUB counts a subscriber at one of the two ports', async () => {
   for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await listener.ask(command, 'news')
   const counts = async (wire: RedisWire) => {
     const words: string[] = []
-    for (const args of [['NUMSUB', 'news'], ['SHARDNUMSUB', 'news'], ['NUMPAT'], ['CHANNELS'], ['SHARDCHANNELS']])
+    for (const args of [
+      ['NUMSUB', 'news'],
+      ['SHARDNUMSUB', 'news'],
+      ['NUMPAT'],
+      ['CHANNELS'],
+      ['SHARDCHANNELS'],
+    ])
       words.push(...wordsOf(await wire.ask('PUBSUB', ...args)))
     return words.join(' ')
   }

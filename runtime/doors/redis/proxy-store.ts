@@ -51,6 +51,7 @@ export class ProxyStore implements RedisStore {
   #engine: Promise<Engine> | null = null
   /** The writes that were given to that client and have not ended, and their size. */
   readonly #forwarded = { count: 0, bytes: 0 }
+  #closed = false
   #nextLane = SLOT_COUNT
   /** That client, once it knows the cluster, and the last map of this server that it was given. */
   #started: Engine | null = null
@@ -179,6 +180,7 @@ export class ProxyStore implements RedisStore {
     request: (id: Operation['id']) => Operation,
     done: (result: Result | Failure) => void,
   ): void {
+    if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
     const use = (engine: Engine) => {
       const operation = request(engine.newId())
       engine.submit(operation, {
@@ -221,6 +223,7 @@ export class ProxyStore implements RedisStore {
   }
 
   async close(): Promise<void> {
+    this.#closed = true
     const engine = await this.#engine?.catch(() => null)
     await engine?.close()
   }

@@ -4,7 +4,13 @@
  */
 
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
+import type {
+  ChangesResult,
+  Failure,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import type { LocalCalls } from '../../server/local-calls.ts'
@@ -107,5 +113,5 @@ export class ProxyLane implements WriteLane {
 }
 
 /** Whether a request has had no effect here, and another server or chain has to be asked. */
-export const isElsewhere = (result: ReadResult | WriteResult | Failure): boolean =>
+export const isElsewhere = (result: ReadResult | WriteResult | ChangesResult | Failure): boolean =>
   result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'
