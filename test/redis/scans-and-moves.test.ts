@@ -1,4 +1,4 @@
-/** Commands on all keys while slots move. The proxy of n1 is in c0, that of n2 in both chains, of n3 in none. */
+/** Commands on all keys while slots move. The server n1 is in c0, n2 is in both chains, and n3 in none. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asKey } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'

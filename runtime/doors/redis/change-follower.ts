@@ -234,10 +234,12 @@ export class ChangeFollower {
       limit: 1,
       lastMove: lastMoveOf(config),
     } as const
-    const page = await ask<ReadResult>(store, (done) => store.read(chain, command, done)).catch((error: unknown) => {
-      if (error instanceof StoreError) return null
-      throw error
-    })
+    const page = await ask<ReadResult>(store, (done) => store.read(chain, command, done)).catch(
+      (error: unknown) => {
+        if (error instanceof StoreError) return null
+        throw error
+      },
+    )
     if (this.#progress.get(chain)?.probe !== probe) return // changes were lost meanwhile
     if (page === null) {
       progress.probe = null
