@@ -2,13 +2,9 @@
 
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
-import { asChainId, asKey } from '../../protocol/ids.ts'
 import { Channels, messageBytes } from '../../runtime/doors/redis/channels.ts'
-import { SCAN_COMMANDS } from '../../runtime/doors/redis/commands/scanning.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
-import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import type { RedisSession } from '../../runtime/doors/redis/session.ts'
-import type { Route } from '../../runtime/doors/redis/topology.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -98,4 +94,3 @@ describe('subscriptions', () => {
     expect(() => messageBytes('channels', name, new Uint8Array(0))).toThrow('more than')
   })
 })
-

@@ -26,7 +26,6 @@ import {
 } from '../../../protocol/slots.ts'
 import type { EventLoop, Timer } from '../../../protocol/timers.ts'
 import { ask, configOf, mapOf, slotsOf } from './chain-access.ts'
-import { Slice, type Slices } from './slice.ts'
 import type { RedisStore } from './store.ts'
 import type { Topology } from './topology.ts'
 
@@ -56,7 +55,6 @@ interface FollowerDoor {
   readonly topology: Topology
   readonly proxies: boolean
   readonly ports: EventLoop
-  readonly slices: Slices
   readonly onBug: (error: unknown) => void
 }
 
@@ -90,6 +88,8 @@ export class ChangeFollower {
   readonly #passed = new Float64Array(SLOT_COUNT)
   /** The chains that existed before all slots were followed. All changes of any other chain are new. */
   readonly #oldChains = new Set<ChainId>()
+  /** Whether a change was taken from the feed and waits for the scheduler. */
+  #holdsChange = false
   #beginByMs = 0
   #waiting: (() => void)[] = []
   #closed = false
@@ -272,6 +272,7 @@ export class ChangeFollower {
   }
 
   #confirm(): void {
+    if (this.#holdsChange) return
     for (const [chain, progress] of this.#progress) {
       const { probe } = progress
       if (probe?.at == null || this.#feed?.hasShown(chain, probe.at) !== true) continue
@@ -308,16 +309,31 @@ export class ChangeFollower {
     return feed
   }
 
+  /** Passes the changes on as client work, so that they share the event loop with the connections. */
   async #passOn(feed: ChangeFeed): Promise<void> {
-    const slice = new Slice(this.#door.slices)
-    for (let first = await feed.next(); first !== null && feed === this.#feed; first = await feed.next()) {
-      const items = [first]
-      for (let item = feed.take(); item !== null; item = items.length < BATCH ? feed.take() : null)
-        items.push(item)
-      for (const { change } of items) this.#pass(slotOf(change.key), change.seq)
-      for (const listener of this.listeners) listener.onChanges(items)
-      this.#confirm()
-      if (slice.isOver) await slice.pause()
+    const queue = this.#door.store.scheduler.queue()
+    for (let first = await feed.next(); first !== null; first = await feed.next()) {
+      let next: FeedItem | null = first
+      this.#holdsChange = true
+      await new Promise<void>((resolve) =>
+        queue.add(() => {
+          this.#holdsChange = false
+          while (next !== null && feed === this.#feed) {
+            this.#passBatch(feed, next)
+            next = queue.isOver ? null : feed.take()
+          }
+          this.#confirm()
+          resolve()
+        }),
+      )
     }
+  }
+
+  #passBatch(feed: ChangeFeed, first: FeedItem): void {
+    const items = [first]
+    for (let item = feed.take(); item !== null; item = items.length < BATCH ? feed.take() : null)
+      items.push(item)
+    for (const { change } of items) this.#pass(slotOf(change.key), change.seq)
+    for (const listener of this.listeners) listener.onChanges(items)
   }
 }

@@ -21,7 +21,6 @@ import { failureText } from './failures.ts'
 import { readableWithin } from './permissions.ts'
 import { ReplyError, SLOT_DOWN } from './reply-error.ts'
 import { type DoorServices, isReplica, type RedisSession } from './session.ts'
-import { Slice } from './slice.ts'
 import type { Route } from './topology.ts'
 
 export interface KeyRange {
@@ -71,10 +70,9 @@ export function asReplyError({ topology }: DoorServices, error: unknown): unknow
 
 /** Reads the keys of all databases in byte order, under their names in the store. */
 export async function* storedKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
-  const { door } = session
+  const { door, queue } = session
   const { slots, after: from = null, count = PAGE_KEYS } = range
   const prefix = asKey(range.prefix ?? '')
-  const slice = new Slice(door.slices)
   // Keys are spread evenly, so each chain is asked for a little more than its share.
   const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(door, slots).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
@@ -85,7 +83,7 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
   )
   try {
     for await (const item of scan) {
-      if (slice.isOver) await slice.pause()
+      if (queue.isOver) await queue.pause()
       if (session.closed) return
       if (slots === ALL_SLOTS || rangesHave(slots, slotOf(item.key))) yield item
     }
