@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { check } from '../../sim/checker/check.ts'
 import { HistoryError } from '../../sim/checker/formats/history.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 
@@ -145,7 +146,7 @@ describe('our format', () => {
 })
 
 describe('Jepsen’s logs', () => {
-  test('reads that timed out say nothing, cas that failed compared', () => {
+  test('reads that timed out and a cas that failed say nothing', () => {
     const text = jepsen(
       '0\t:invoke\t:read\tnil',
       '1\t:invoke\t:cas\t[1 2]',
@@ -154,7 +155,13 @@ describe('Jepsen’s logs', () => {
       '2\t:invoke\t:write\t3',
       '2\t:info\t:write\t:timed-out',
     )
-    expect(readHistory(text).operations.map(({ output }) => output)).toEqual([{ matched: false }, null])
+    expect(readHistory(text).operations.map(({ output }) => output)).toEqual([null])
+  })
+
+  test('a cas may fail although the register has the value that it expects', () => {
+    const text = jepsen('0 :invoke :write 1', '0 :ok :write 1', '0 :invoke :cas [1 2]', '0 :fail :cas [1 2]')
+    const { operations, model, initial } = readHistory(text)
+    expect(check(operations, { model, initial }).judgement).toBe('linearizable')
   })
 
   test.each([
@@ -213,7 +220,6 @@ describe('whatever Jepsen calls its file', () => {
     expect(operations.map(({ process, input, output }) => [process, input, output])).toEqual([
       ['0', { f: 'write', value: '3' }, {}],
       ['1', { f: 'read' }, { value: '3' }],
-      ['1', { f: 'cas', expect: '3', value: '4' }, { matched: false }],
     ])
   })
 

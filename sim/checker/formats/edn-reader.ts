@@ -68,11 +68,6 @@ export class EdnReader {
     return token === null ? null : { line: this.#lineAt(token.index), value: this.#value(token) }
   }
 
-  /** The text after the forms that were read. */
-  get rest(): string {
-    return this.#text.slice(this.#at).trim()
-  }
-
   #token(): RegExpExecArray | null {
     BLANK.lastIndex = this.#at
     BLANK.exec(this.#text)

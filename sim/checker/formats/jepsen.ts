@@ -22,7 +22,6 @@ interface Event {
   /** Null: the history is one register. */
   readonly key: string | null
   readonly value: Edn
-  readonly hasError: boolean
 }
 
 /**
@@ -40,9 +39,8 @@ export function readJepsenLog(lines: readonly Line[], nil: NilRead): History {
   for (const { number, text } of lines) {
     const [, process, type = '', f = '', rest = ''] = OPERATION.exec(text) ?? []
     if (process === undefined || process === ':nemesis') continue
-    const reader = new EdnReader(rest)
-    const value = reader.next()?.value ?? null
-    events.push(withKey({ line: number, process, type, f, key: null, value, hasError: reader.rest !== '' }))
+    const value = new EdnReader(rest).next()?.value ?? null
+    events.push(withKey({ line: number, process, type, f, key: null, value }))
   }
   const last = lines.at(-1)
   const isTruncated = last?.isUnfinished === true && !OPERATION.test(last.text) && CUT_OFF.test(last.text)
@@ -88,14 +86,12 @@ function eventOf(line: number, fields: EdnMap): Event | null {
   if (process instanceof Word) return null // the nemesis did it
   if (typeof process !== 'number')
     throw new HistoryError({ line, field: 'process' }, `${shown(process)} is no number`)
-  const hasError = (fields.get('error') ?? null) !== null
   const event = {
     line,
     process: String(process),
     type: word('type'),
     f: word('f'),
     value: fields.get('value') ?? null,
-    hasError,
   }
   const key = fields.get('key')
   return key === undefined ? withKey({ ...event, key: null }) : { ...event, key: textOf(line, key) }
@@ -176,9 +172,10 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
 }
 
 /**
- * A cas that failed without an error has found another value. Other operations that failed did not happen.
+ * An operation that failed did not happen. That holds for a cas, too: its failure does not say that the
+ * register had another value.
  */
-function answerOf({ line, type, f, key, value, hasError }: Event, input: KvInput | RegisterInput): Answer {
+function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): Answer {
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])
     throw new HistoryError(
       { line, field: 'f' },
@@ -198,7 +195,6 @@ function answerOf({ line, type, f, key, value, hasError }: Event, input: KvInput
       return input.f === 'get' ? ok({ found: found === null ? null : { value: found } }) : ok({})
     }
     case 'fail':
-      return input.f === 'cas' && Array.isArray(value) && !hasError ? ok({ matched: false }) : { type }
     case 'info':
       return { type }
     default:
