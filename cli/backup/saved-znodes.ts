@@ -3,7 +3,7 @@
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { ITEMS_BYTES, type SavedZnode } from '../../runtime/backup/format.ts'
-import { isInTree, PATHS } from '../../runtime/cluster-znodes.ts'
+import { isInTree, PATHS, TREE } from '../../runtime/cluster-znodes.ts'
 import { childPath, createsOf, descendants, isHidden, skipNumbers } from '../znodes.ts'
 
 /** Number of znodes that are read at a time. */
@@ -51,7 +51,10 @@ async function readZnode(client: CoordinatorClient, path: string): Promise<Saved
     if (isHidden(acl)) return path
     if (stat.ephemeralOwner !== 0n) return null
     return {
-      ...{ path, acl, version: stat.version, creates: createsOf(stat) },
+      path,
+      acl,
+      version: stat.version,
+      creates: createsOf(stat),
       data: Buffer.from(data).toString('base64'),
     }
   } catch (error) {
@@ -70,13 +73,11 @@ interface RestoredTree {
 }
 
 /**
- * Whether the cluster itself writes this znode. Data servers know its newest state, so an old one must not
- * return.
+ * Whether a znode may return from a backup. In the cluster's own tree, only the users may. The rest describes
+ * the cluster that was copied, or holds orders for it, such as to move slots or to drain a server.
  */
-const isClusters = (path: string) =>
-  [PATHS.cluster, PATHS.chains, PATHS.servers, PATHS.lives, PATHS.manager].some(
-    (own) => path === own || path.startsWith(`${own}/`),
-  )
+const isRestored = (path: string) =>
+  !isInTree(path) || path === TREE || path === PATHS.users || path.startsWith(`${PATHS.users}/`)
 
 /**
  * Restores znodes, parents first. Existing ones stay, unless `overwrite` is set.
@@ -89,7 +90,7 @@ export async function restoreZnodes(
   overwrite: boolean,
 ): Promise<RestoredTree> {
   const result: RestoredTree = { created: 0, replaced: 0, kept: 0, refused: [] }
-  const wanted = znodes.filter(({ path }) => !isClusters(path))
+  const wanted = znodes.filter(({ path }) => isRestored(path))
   for (const znode of wanted) {
     try {
       result[await restoreZnode(client, znode, overwrite)] += 1

@@ -54,7 +54,7 @@ export const recoverCoordinatorsCommand = command({
   epilogue: [
     'The cluster keeps its id, its options and its chains, and no data is touched. Data servers may run, or have been restarted; do not empty them. They take',
     'their places by themselves within seconds. With --from-servers alone, users, drain marks and znodes of applications are missing: data servers do not',
-    'know them. `catenary restore --tree` brings them back from a backup.',
+    'know them. `catenary restore --tree` brings users and znodes back from a backup.',
   ].join(' '),
   handler: (args) => (args['force-new-cluster'] ? forceNewCluster(args) : fromServers(args)),
 })
