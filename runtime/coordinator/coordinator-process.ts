@@ -16,10 +16,10 @@ import { followUsers, guardOf } from '../security/guard.ts'
 import { linkProof, noteBroker } from '../security/link-proof.ts'
 import type { ClusterSecret } from '../security/secret.ts'
 import { NodeTls, type TlsFiles } from '../security/tls.ts'
-import { openDataDirectory } from '../storage/data-directory.ts'
 import { diskSpaceAt } from '../storage/disk-space.ts'
 import { membersOf } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
+import { openCoordinatorDirectory } from './coordinator-directory.ts'
 import { type DoorSettings, type EnsembleMember, ownMember } from './options.ts'
 
 interface CoordinatorProcessOptions {
@@ -58,7 +58,7 @@ export async function startCoordinatorProcess(
   checkNodeName('cluster', options.clusterName)
   checkTransport(options.transport)
   ownMember(options) // before a directory is made for a member that is none
-  const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
+  const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   let failure: Error | null = null
   const tls = NodeTls.of(options.tls ?? null, logger)

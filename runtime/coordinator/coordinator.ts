@@ -15,6 +15,7 @@ import { closedLines } from '../closed-lines.ts'
 import { DoorListener } from '../doors/zookeeper/listener.ts'
 import { LatencyHistogram } from '../latency.ts'
 import type { Wal } from '../storage/wal/wal.ts'
+import { raftWalOf } from './coordinator-directory.ts'
 import { CoordinatorMember } from './member.ts'
 import { addressesOf } from './member-addresses.ts'
 import type { MemberPorts, PeerPort } from './member-ports.ts'
@@ -50,7 +51,7 @@ export interface Coordinator {
  * member once wrote: {@link WalCorruptError}, {@link WalForeignError}, {@link SnapshotCorruptError}.
  *
  * @example
- * const data = openDataDirectory({ path: 'data/coordinator-1', kind: 'coordinator', id: 'coordinator-1' })
+ * const data = openCoordinatorDirectory({ path: 'data/coordinator-1', id: 'coordinator-1' })
  * const member = await startCoordinator({ id: 'coordinator-1', members, clusterName: 'main', data, logger })
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
@@ -97,7 +98,10 @@ class MemberHost implements Coordinator {
 
   get memberAddresses(): readonly Address[] {
     const members = this.#member === null ? [] : newestOf(this.#member.raft.memberships).members
-    return members.flatMap((member) => addressesOf(member)?.client ?? [])
+    // This member may have been started on another port than the log says. Its manager must find it.
+    return members.flatMap((member) =>
+      member.id === this.#options.id ? this.clientAddress : (addressesOf(member)?.client ?? []),
+    )
   }
 
   get operationTimes(): ReadonlyMap<string, LatencyHistogram> {
@@ -129,8 +133,7 @@ class MemberHost implements Coordinator {
     const snapshot = this.#snapshots.load()
     const { storage, stored, wal } = openRaftWal(
       {
-        directory: join(data.path, 'wal'),
-        owner: `coordinator ${id} ${data.dataId}`,
+        ...raftWalOf(id, data),
         fsync,
         syncTimes: this.syncTimes,
         onDurable: (write) => this.#member?.onDurable(write),

@@ -13,7 +13,7 @@ import { encodeMembership, type MemberRow } from '../../coordinator/raft/members
 import { type CommandOp, encodeCommand } from '../../coordinator/znodes/command.ts'
 import { parentOf } from '../../coordinator/znodes/paths.ts'
 import { nodeAt } from '../../coordinator/znodes/tree.ts'
-import { openDataDirectory } from '../storage/data-directory.ts'
+import { openCoordinatorDirectory, raftWalOf } from './coordinator-directory.ts'
 import { memberNumberOf } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SECRETS } from './secrets.ts'
@@ -50,15 +50,16 @@ export async function foundNewEnsemble(options: {
   const { id, dataPath, revise } = options
   if (!existsSync(join(dataPath, 'identity.json')))
     throw new Error(`${dataPath} is no data directory: name that of a coordinator that was not lost`)
-  const data = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
+  const data = openCoordinatorDirectory({ path: dataPath, id })
   try {
     const snapshots = new SnapshotFiles(join(dataPath, 'snapshots'))
     const snapshot = snapshots.load()
-    const owner = `coordinator ${id} ${data.dataId}`
     let failure: Error | null = null
     const { storage, stored, wal } = openRaftWal(
       {
-        ...{ directory: join(dataPath, 'wal'), owner, fsync: 'sync', onDurable: () => {} },
+        ...raftWalOf(id, data),
+        fsync: 'sync',
+        onDurable: () => {},
         onFailure: (error) => {
           failure = error
         },

@@ -263,7 +263,9 @@ async function openRedis(
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
   const memory = new ClusterMemory(data.path)
-  const cluster = await clusterOptions(options, ports, memory.options)
+  // The coordinators may refuse their old directories. The old version must then still open this one.
+  const startsAlone = memory.options !== null && !data.isOutdated
+  const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
   return { cluster, memory }
@@ -280,7 +282,7 @@ const PATIENCE_MS = 5000
 async function clusterOptions(
   options: ServerProcessOptions,
   { openSession }: Pick<ControlPorts, 'openSession'>,
-  remembered: ClusterOptions | null,
+  { remembered, startsAlone }: { remembered: ClusterOptions | null; startsAlone: boolean },
 ): Promise<ClusterOptions> {
   const client = openSession({
     servers: options.coordinators,
@@ -288,7 +290,7 @@ async function clusterOptions(
   })
   let isLate = false
   const patience = setTimeout(() => {
-    isLate = remembered !== null
+    isLate = startsAlone
     if (isLate) void client.close() // this ends the request that is under way
   }, PATIENCE_MS)
   const waiting = setInterval(() => {

@@ -9,7 +9,13 @@ import { writeFileAtomically } from './atomic-file.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { closeToOthers } from './private-files.ts'
 
-const FORMAT = 1
+/**
+ * The format of the whole directory. Raise it with every change of what the files hold, or of what a log
+ * entry does when it is applied: an older version then refuses the directory.
+ */
+const FORMAT = 2
+/** The format of 0.2.0. Version 0.1.0 wrote the same number, but did not write its version beside it. */
+const FORMAT_OLD = 1
 
 type DataDirectoryKind = 'server' | 'coordinator'
 
@@ -33,6 +39,8 @@ export interface DataDirectory {
   readonly path: string
   readonly dataId: string
   readonly clusterId: string | null
+  /** Whether the directory still has an older format, so that the version that wrote it can open it. */
+  readonly isOutdated: boolean
   /**
    * Records durably, the first time, which cluster the data belongs to.
    * @throws {Error} it belongs to another one: to serve it there would mix the data of two clusters.
@@ -46,7 +54,8 @@ export interface DataDirectory {
    */
   nextIncarnation(): Incarnation
   /**
-   * Runs a function that reads the data, and then records durably that this version has used them last.
+   * Runs a function that opens the data, and then records durably that this version has used them last. The
+   * directory gets the present format first, because that function may write.
    *
    * @throws what `read` throws. If another version has used the data last, the message names it.
    */
@@ -60,9 +69,11 @@ export interface DataDirectory {
  * over. Other accounts of the machine lose all rights to the directory.
  *
  * @param options.id - for example `n1`; another server's directory is refused.
- * @param options.log - hears if other accounts keep rights that this process may not take away.
- * @throws {Error} another process uses it, or it is another server's, another kind's, damaged or of another
- * format.
+ * @param options.logger - hears if other accounts keep rights that this process may not take away.
+ * @param options.isTooOld - looks into a directory of an older format without changing it, and tells whether
+ * this version would misread it.
+ * @throws {Error} another process uses it, or it is another server's, another kind's, damaged, too old or too
+ * new. Its files are then as they were.
  *
  * @example
  * const data = openDataDirectory({ path: 'data/n1', kind: 'server', id: 'n1' })
@@ -73,15 +84,17 @@ export function openDataDirectory(options: {
   kind: DataDirectoryKind
   id: string
   logger?: Logger
+  isTooOld?: (dataId: string) => boolean
 }): DataDirectory {
-  const { path, kind, id, logger } = options
+  const { path, kind, id, logger, isTooOld } = options
   const lock = takeDirectory(path)
   try {
     const file = join(path, 'identity.json')
     let identity = readIdentity(file)
     if (identity === null) {
       refuseForeignFiles(path)
-      identity = { format: FORMAT, kind, id, clusterId: null, dataId: randomUUID(), incarnation: 0 }
+      const [dataId, version] = [randomUUID(), packageVersion()]
+      identity = { format: FORMAT, kind, id, clusterId: null, dataId, incarnation: 0, version }
       writeIdentity(file, identity)
     }
     if (identity.kind !== kind || identity.id !== id) {
@@ -90,6 +103,8 @@ export function openDataDirectory(options: {
           'Start it with that identity, or use another directory.',
       )
     }
+    if (identity.format === FORMAT_OLD && (identity.version === undefined || isTooOld?.(identity.dataId)))
+      throw tooOld(path, identity)
     const exposure = closeToOthers(path)
     if (exposure !== null) logger?.warn(exposure)
     return new LockedDataDirectory({ path, file, identity, release: () => lock.release() })
@@ -97,6 +112,15 @@ export function openDataDirectory(options: {
     lock.release()
     throw error
   }
+}
+
+function tooOld(path: string, { version }: Identity): Error {
+  const writer = version === undefined ? 'version 0.1.0' : `version 0.1.0 or an early build of ${version}`
+  return new Error(
+    `data directory ${path} was written by ${writer}, and this version would misread it. Nothing was changed. ` +
+      'Start the cluster with the version that used it last, and run its `catenary backup`. Then start this version on empty directories, and ' +
+      'run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.',
+  )
 }
 
 function takeDirectory(path: string): DirectoryLock {
@@ -131,6 +155,10 @@ class LockedDataDirectory implements DataDirectory {
     return this.#identity.clusterId
   }
 
+  get isOutdated(): boolean {
+    return this.#identity.format !== FORMAT
+  }
+
   adoptCluster(clusterId: string): void {
     const known = this.#identity.clusterId
     if (known === clusterId) return
@@ -155,8 +183,9 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   read<Result>(read: () => Result): Result {
-    const { version = '0.1.0 or older' } = this.#identity
+    const { version } = this.#identity
     const own = packageVersion()
+    if (this.isOutdated) this.#update({ ...this.#identity, format: FORMAT })
     try {
       const result = read()
       if (version !== own) this.#update({ ...this.#identity, version: own })
@@ -202,9 +231,9 @@ function readIdentity(file: string): Identity | null {
   }
   if (typeof value !== 'object' || value === null) throw refuse('is damaged')
   const { format, kind, id, clusterId, dataId, incarnation, version } = value as Record<string, unknown>
-  if (format !== FORMAT)
+  if (format !== FORMAT && format !== FORMAT_OLD)
     throw new Error(
-      `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads format ${FORMAT}. Version ${String(version)} has written it: start that one; the data is not damaged`,
+      `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads formats ${FORMAT_OLD} and ${FORMAT}. Version ${String(version)} has written it: start that one; the data is not damaged`,
     )
   if (kind !== 'server' && kind !== 'coordinator') throw refuse('is damaged: kind')
   if (typeof id !== 'string' || typeof dataId !== 'string') throw refuse('is damaged: id')

@@ -92,8 +92,8 @@ describe('identity', () => {
     const sound = identity()
     fs.writeFileSync(join(path, 'identity.json'), '{"format": 1, "ki')
     expect(() => n1()).toThrow('is damaged')
-    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...sound, format: 2 }))
-    expect(() => n1()).toThrow('format 2')
+    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...sound, format: 99 }))
+    expect(() => n1()).toThrow('format 99')
   })
 })
 

@@ -1,0 +1,154 @@
+/** Opens the directories and backups of earlier releases. test/releases/record.mjs has recorded them. */
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, test } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { connect } from '../../client/index.ts'
+import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { type LocalCluster, layOutCluster } from '../../runtime/processes/local-cluster.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
+
+/** The data of a recorded cluster. Each character of a key or value is one byte. */
+interface Contents {
+  readonly strings: Record<string, { value: string; expiresAt?: number }>
+  readonly hashes: Record<string, Record<string, string>>
+  readonly znodes: Record<string, string>
+}
+
+const FOLDER = join(import.meta.dirname, '..', 'releases')
+const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
+/** The second one is a build that calls itself 0.2.0, and still makes session ids as 0.1.0 does. */
+const REFUSED = ['0.1.0', '0.2.0-e50e010d']
+const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
+const WAY_OUT = /would misread it\. Nothing was changed\..*catenary backup.*catenary restore/s
+
+const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))
+afterAll(() => rmSync(scratch, { recursive: true }))
+
+function unpack(release: string): { directory: string; contents: Contents } {
+  const directory = mkdtempSync(join(scratch, release))
+  execFileSync('tar', ['-xzf', join(FOLDER, `${release}.tar.gz`), '-C', directory])
+  return { directory, contents: JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8')) }
+}
+
+/** Runs a test with this version's processes on the directories of a release. None is started yet. */
+async function withDirectories(
+  release: string,
+  run: (cluster: LocalCluster, contents: Contents) => Promise<void>,
+) {
+  const { directory, contents } = unpack(release)
+  const cluster = await layOutCluster({ directory, entry: builtEntry(), ...SHAPE })
+  await run(cluster, contents).finally(() => cluster.kill())
+}
+
+const filesIn = (directory: string) =>
+  readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((file) => file.isFile() && file.name !== 'lock')
+    .map((file) => join(file.parentPath, file.name))
+    .map((path) => [path, readFileSync(path, 'base64')])
+
+const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
+
+async function contentsOf(cluster: LocalCluster): Promise<Contents> {
+  const contents: Contents = { strings: {}, hashes: {}, znodes: {} }
+  const client = await connect({ servers: cluster.clientServers })
+  for await (const { keyBytes, type, value, expiresAt } of client.scan()) {
+    const key = text(keyBytes)
+    if (type === 'string')
+      contents.strings[key] = { value: text(value), ...(expiresAt && { expiresAt: +expiresAt }) }
+    else {
+      const fields = await client.hash(keyBytes).getAll()
+      contents.hashes[key] = Object.fromEntries(Array.from(fields, ([name, field]) => [name, text(field)]))
+    }
+  }
+  await client.close()
+  const tree = coordinator({ servers: cluster.coordinatorAddresses })
+  for (const name of await tree.getChildren('/'))
+    if (name !== 'catenary' && name !== 'zookeeper')
+      contents.znodes[`/${name}`] = text((await tree.getData(`/${name}`)).data)
+  await tree.close()
+  return contents
+}
+
+test('the newest release is recorded', () => expect(RELEASES).toContain(packageVersion()))
+
+describe('a directory is read correctly', () => {
+  test.each(RELEASES.filter((release) => !REFUSED.includes(release)))('%s', (release) =>
+    withDirectories(release, async (cluster, contents) => {
+      for (const process of cluster.processes) process.start()
+      await cluster.untilWhole()
+      expect(await contentsOf(cluster)).toEqual(contents)
+      checkLogs(cluster)
+    }),
+  )
+})
+
+describe('or it is refused and left untouched', () => {
+  test.each(REFUSED)('%s', (release) =>
+    withDirectories(release, async (cluster) => {
+      const [data, server] = [cluster.dataDirectory('coordinator-1'), cluster.process('n1')]
+      const before = [filesIn(data), filesIn(cluster.dataDirectory('n1'))]
+      for (const process of cluster.processes) process.start()
+      await until('the coordinator has ended', () => !cluster.process('coordinator-1').isRunning, 30_000)
+      expect(cluster.process('coordinator-1').output).toMatch(WAY_OUT)
+      const recovery = await catenary([
+        'coordinator',
+        'recover',
+        '--force-new-cluster',
+        '--id',
+        'coordinator-1',
+        '--data',
+        data,
+      ])
+      expect(recovery.stderr).toMatch(WAY_OUT)
+      // The old version needs the server's directory for the backup, so the server must not convert it.
+      await until(
+        'the server has ended or waits',
+        () => !server.isRunning || server.output.includes('waiting for'),
+      )
+      await server.stop()
+      expect([filesIn(data), filesIn(cluster.dataDirectory('n1'))]).toEqual(before)
+    }),
+  )
+})
+
+test('the backup of every release is restored', () =>
+  withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {
+    const [client, tree] = [await connect(), coordinator()]
+    const [servers, ensemble] = [cluster.clientServers.join(','), cluster.coordinatorAddresses.join(',')]
+    for (const release of RELEASES) {
+      const { directory, contents } = unpack(release)
+      const restore = [
+        'restore',
+        join(directory, 'all.backup'),
+        '--servers',
+        servers,
+        '--coordinator',
+        ensemble,
+      ]
+      for (const ended of await Promise.all([catenary(restore), catenary([...restore, '--tree'])]))
+        expect(ended.status, ended.stderr).toBe(0)
+      expect(await contentsOf(cluster), release).toEqual(contents)
+      for await (const { keyBytes } of client.scan()) await client.delete(keyBytes)
+      for (const path of Object.keys(contents.znodes)) await tree.delete(path)
+    }
+  }))
+
+test('restore --tree brings back none of the orders that the old cluster had', () =>
+  withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, coordinator }) => {
+    const tree = coordinator()
+    const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
+    const file = join(cluster.options.directory, 'orders.backup')
+    // These znodes hold no order that the manager could carry out and remove.
+    const orders = [`${PATHS.slotOrders}/move-1`, `${PATHS.drain}/n2`, `${PATHS.orders}/later`]
+    for (const path of [...orders, '/application']) await tree.ensurePath(path)
+    expect((await catenary(['backup', 'take', file], { env })).status).toBe(0)
+    for (const path of [...orders, '/application']) await tree.delete(path)
+    expect((await catenary(['restore', file, '--tree'], { env })).status).toBe(0)
+    expect(await tree.exists('/application')).not.toBeNull()
+    for (const path of orders) expect(await tree.exists(path), path).toBeNull()
+  }))

@@ -1,0 +1,65 @@
+// Records the data directories and a backup of a release, for test/cluster/releases.test.ts. It runs that
+// release's own code. Usage: node test/releases/record.mjs <built checkout> <name> [protocol]
+
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+
+const [checkout, name, protocol = 'craq'] = process.argv.slice(2)
+if (name === undefined) throw new Error('name a built checkout and its release')
+const built = (path) => resolve(checkout, 'dist', path)
+const { startLocalCluster } = await import(built('runtime/processes/local-cluster.js'))
+const { connect } = await import(built('client/index.js'))
+
+const YEAR_2200 = Date.UTC(2200, 0)
+const directory = mkdtempSync(join(tmpdir(), 'catenary-release-'))
+const entry = built('cli/main.js')
+const shape = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
+const cluster = await startLocalCluster({ directory, entry, protocol, ...shape })
+const catenary = (...words) =>
+  execFileSync(process.execPath, [entry, ...words, '--coordinator', cluster.coordinatorAddresses[0]])
+
+/** The test expects to find this. Each character of a key or value is one byte. */
+const contents = { strings: {}, hashes: {}, znodes: {} }
+const bytes = (text) => Buffer.from(text, 'latin1')
+
+async function write(round) {
+  const client = await connect({ servers: cluster.clientServers })
+  const put = async (key, value, expiresAt) => {
+    await client.put(bytes(key), bytes(value), expiresAt === undefined ? {} : { expiresAt })
+    contents.strings[key] = { value, expiresAt }
+  }
+  for (let i = 0; i < 8; i++) await put(`${round}/${i}`, `value ${i}`)
+  await put('overwritten', round)
+  await put(`${round}\0\xff`, '\0\xfe\xff')
+  await put(`${round}/expiring`, 'until 2200', YEAR_2200)
+  for (const end of ['a', 'b']) await put(`{long}${'k'.repeat(3000)}${round}${end}`, end, YEAR_2200)
+  await client.delete(`first/${round.length}`)
+  delete contents.strings[`first/${round.length}`]
+  for (const key of client.hash === undefined ? [] : [`${round}/hash`, `${'h'.repeat(2500)}${round}`]) {
+    contents.hashes[key] = { name: 'Ada', born: '1815' }
+    await client.hash(key).set(contents.hashes[key])
+  }
+  await client.close()
+  catenary('znode', 'create', `/${round}`, `written in the ${round} round`)
+  contents.znodes[`/${round}`] = `written in the ${round} round`
+}
+
+try {
+  // A clean stop brings the first round into the store. A kill leaves the second one in the log.
+  await write('first')
+  await cluster.servers[0].stop()
+  cluster.servers[0].start()
+  await cluster.untilWhole()
+  await write('second')
+  catenary('backup', 'take', join(directory, 'all.backup'))
+} finally {
+  await cluster.kill()
+}
+writeFileSync(join(directory, 'contents.json'), JSON.stringify(contents))
+const archive = join(import.meta.dirname, `${name}.tar.gz`)
+const files = ['contents.json', 'all.backup', 'coordinator-1', 'n1']
+execFileSync('tar', ['-czf', archive, '--owner=0', '--group=0', '--exclude=lock', '-C', directory, ...files])
+rmSync(directory, { recursive: true })
+console.log(`wrote ${archive}`)
