@@ -1,10 +1,12 @@
 /** Converts the arguments of callers for the protocol, and refuses what no server would accept. */
-import type { Condition, Consistency, Expiry } from '../protocol/commands.ts'
+
+import type { Condition, Consistency, Expiry, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { Arguments } from '../protocol/programs.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
+import { type Kind, mismatchOf } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -25,6 +27,9 @@ export interface ExpiryOptions {
   /** Keeps the expiry that the key has. */
   readonly keepExpiry?: boolean
 }
+
+/** When a key expires: after some milliseconds, or at a moment. */
+export type Moment = { readonly inMs: number } | { readonly at: Date | number }
 
 /** When a write applies. At most one of these; none: always. */
 export interface ConditionOptions {
@@ -94,12 +99,11 @@ const EVENTUAL: Consistency = { type: 'eventual' }
 export function toConsistency(option: ConsistencyOption | undefined): Consistency {
   if (option === undefined || option === 'strong') return STRONG
   if (option === 'eventual') return EVENTUAL
-  if (typeof option === 'object' && option !== null && 'maxAgeMs' in option) {
+  if (hasOnly(option, 'maxAgeMs', ['number'])) {
     return { type: 'bounded-age', maxAgeMs: asMillis(positive('maxAgeMs', option.maxAgeMs)) }
   }
   if (
-    typeof option === 'object' &&
-    option !== null &&
+    hasOnly(option, 'maxVersions', ['number']) &&
     Number.isSafeInteger(option.maxVersions) &&
     option.maxVersions >= 0
   ) {
@@ -135,6 +139,29 @@ export function toExpiry(options: ExpiryOptions): Expiry {
   return { type: 'set', atWallMs: asMillis(positive('expiresAt', at)) }
 }
 
+/** @param when - null: never. */
+export function toExpireCommand(key: Key, when: Moment | null): WriteCommand {
+  const expiry = toMoment(when)
+  if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
+  return { type: 'expire', key, atWallMs: expiry.type === 'set' ? expiry.atWallMs : asMillis(0) }
+}
+
+function toMoment(when: Moment | null): Expiry {
+  if (when === null) return NEVER
+  if (hasOnly(when, 'inMs', ['number'])) return toExpiry({ expiresInMs: when.inMs })
+  if (hasOnly(when, 'at', ['date', 'number'])) return toExpiry({ expiresAt: when.at })
+  throw badArgument('expire: use { inMs }, { at }, or null for never')
+}
+
+/** Whether an object has this field, with a value of one of these kinds, and no other field. */
+function hasOnly<Given, Name extends string>(
+  given: Given,
+  name: Name,
+  kinds: readonly Kind[],
+): given is Extract<Given, Readonly<Record<Name, unknown>>> {
+  return mismatchOf(given, { [name]: kinds }) === null && (given as Record<Name, unknown>)[name] !== undefined
+}
+
 export function toCondition(options: ConditionOptions): Condition | null {
   const { ifAbsent = false, ifPresent = false, ifVersion } = options
   if (!ifAbsent && !ifPresent && ifVersion === undefined) return null
@@ -145,7 +172,14 @@ export function toCondition(options: ConditionOptions): Condition | null {
   return { type: ifAbsent ? 'absent' : 'present' }
 }
 
-export function toVersion(version: number) {
+/** Makes the condition of a compare-and-set: a version, a value, or null for an absent key. */
+export function toExpected(expected: number | Bytes | null): Condition {
+  if (expected === null) return { type: 'absent' }
+  if (typeof expected === 'number') return { type: 'version', version: toVersion(expected) }
+  return { type: 'value', value: toValue(expected) }
+}
+
+function toVersion(version: number) {
   if (Number.isSafeInteger(version) && version >= 0) return asSeq(version)
   throw badArgument(`version ${version}: use the version that a read returned`)
 }

@@ -24,6 +24,8 @@ import {
 } from './arguments.ts'
 import type { Destination, OperationResult, ReadPolicy } from './core/events.ts'
 import type { Engine } from './engine.ts'
+import type { Fields } from './fields.ts'
+import { checkFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import { collectionIn, refusalOf, statusOf, valuesOf } from './results.ts'
 import type { StoredValue } from './stored-value.ts'
@@ -133,8 +135,21 @@ export class Calls {
     )
   }
 
-  /** Submits a write. If `command` throws, the promise rejects, as it does for every other failure. */
+  /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */
   write<Outcome>(
+    call: { readonly name: string; readonly fields: Fields<CallOptions> },
+    options: CallOptions,
+    command: () => WriteCommand,
+    outcome: (result: WriteResult) => Outcome,
+  ): Promise<Outcome> {
+    const checked = () => {
+      checkFields(call.name, options, call.fields)
+      return command()
+    }
+    return this.#submitWrite(options, checked, outcome)
+  }
+
+  #submitWrite<Outcome>(
     options: CallOptions,
     command: () => WriteCommand,
     outcome: (result: WriteResult) => Outcome,
@@ -175,7 +190,7 @@ export class Calls {
     this.checkOneChain(keys)
     const command = encodeProgram(requests.map(toArguments), { keys, protocol: 3, watched: new Map() })
     const answer = await (options.writes
-      ? this.write(options, () => command, programAnswerOf)
+      ? this.#submitWrite(options, () => command, programAnswerOf)
       : this.#readProgram(command, options))
     if (answer.type === 'replies') return answer.replies
     const reason = answer.type === 'refused' ? Buffer.from(answer.reason).toString('utf8') : answer.type

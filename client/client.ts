@@ -1,25 +1,28 @@
 import type { CollectionType } from '../protocol/collections.ts'
 import type { WriteCommand } from '../protocol/commands.ts'
-import { asMillis } from '../protocol/ids.ts'
 import {
   type Bytes,
   badArgument,
   type ExpiryOptions,
+  type Moment,
   PAGE_SIZE_MAX,
   toAmount,
   toCondition,
+  toExpected,
+  toExpireCommand,
   toExpiry,
   toFromSeq,
   toKey,
+  toPolicy,
   toPrefix,
   toValue,
-  toVersion,
 } from './arguments.ts'
 import { Calls } from './calls.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
 import type { Engine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { KeyCommands, type Member, type MembersOptions, scanMembers } from './key-commands.ts'
+import { CALL, checkFields, DELETE, GET, PUT, REPLACE, SCAN, SCRIPT, WATCH } from './option-fields.ts'
 import type {
   CallOptions,
   DeleteOptions,
@@ -56,7 +59,8 @@ const WATCH_PAUSE_MS = 100
  * Every operation may fail with a `StoreError`. Match on its `code`. Its `outcome` tells whether a write can
  * have happened (`indefinite`) or not (`definite`). By default a write is tried until its time is over, and
  * still happens at most once.
- * - `BAD_ARGUMENT`, `TOO_LARGE`: refused before anything was sent; the message names the limit.
+ * - `BAD_ARGUMENT`, `TOO_LARGE`: refused before anything was sent; the message names the limit. An option
+ *   that a call does not know is refused, too.
  * - `OVERLOADED`: too many operations of this client wait for an answer (10,000, or 48 MiB), or the server
  *   was overloaded for the whole time. The outcome is definite: slow down, and try again.
  * - `TIMEOUT`, `CONNECTION_LOST`: no answer. A write may have happened, unless the outcome is definite.
@@ -108,6 +112,7 @@ export class Client {
    */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
+      checkFields('get', options, GET)
       const done = (result: OperationResult) => resolve(valuesOf(result)[0] ?? null)
       this.#calls.read([toKey(key)], options, done, reject)
     })
@@ -125,7 +130,9 @@ export class Client {
    * @example
    * const [name, mail] = await client.getMany(['{user:42}.name', '{user:42}.mail'])
    */
-  getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
+  async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
+    if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
+    checkFields('getMany', options, GET)
     return this.#calls.readMany(keys, options)
   }
 
@@ -154,7 +161,7 @@ export class Client {
       expiry: toExpiry(options),
       condition: toCondition(options),
     })
-    return this.#calls.write(options, command, outcomeOf)
+    return this.#calls.write({ name: 'put', fields: PUT }, options, command, outcomeOf)
   }
 
   /**
@@ -169,7 +176,7 @@ export class Client {
       key: toKey(key),
       condition: toCondition(options),
     })
-    return this.#calls.write(options, command, outcomeOf)
+    return this.#calls.write({ name: 'delete', fields: DELETE }, options, command, outcomeOf)
   }
 
   /**
@@ -188,17 +195,17 @@ export class Client {
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<WriteOutcome> {
     const command = (): WriteCommand => {
-      const condition =
-        expected === null
-          ? ({ type: 'absent' } as const)
-          : typeof expected === 'number'
-            ? ({ type: 'version', version: toVersion(expected) } as const)
-            : ({ type: 'value', value: toValue(expected) } as const)
+      const condition = toExpected(expected)
       if (next === null) return { type: 'delete', key: toKey(key), condition }
       const expiry = toExpiry(options)
       return { type: 'put', key: toKey(key), value: toValue(next), expiry, condition }
     }
-    return this.#calls.write(options, command, outcomeOf)
+    return this.#calls.write(
+      { name: 'compareAndSet', fields: next === null ? CALL : REPLACE },
+      options,
+      command,
+      outcomeOf,
+    )
   }
 
   /**
@@ -212,6 +219,7 @@ export class Client {
    */
   append(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
+      { name: 'append', fields: CALL },
       options,
       () => ({ type: 'append', key: toKey(key), value: toValue(value) }),
       versionOf,
@@ -221,6 +229,7 @@ export class Client {
   /** Adds bytes to the beginning of a value, and is otherwise like `append`. */
   prepend(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
+      { name: 'prepend', fields: CALL },
       options,
       () => ({ type: 'prepend', key: toKey(key), value: toValue(value) }),
       versionOf,
@@ -241,6 +250,7 @@ export class Client {
    */
   increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
+      { name: 'increment', fields: CALL },
       options,
       () => ({ type: 'increment', key: toKey(key), by: toAmount(by) }),
       numberOf,
@@ -250,6 +260,7 @@ export class Client {
   /** Subtracts, and is otherwise like `increment`. */
   decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
+      { name: 'decrement', fields: CALL },
       options,
       () => ({ type: 'increment', key: toKey(key), by: -toAmount(by) }),
       numberOf,
@@ -273,7 +284,12 @@ export class Client {
       value: value === null ? null : toValue(value),
       expiry: toExpiry(options),
     })
-    return this.#calls.write(options, command, (result) => readsOf(result)[0] ?? null)
+    return this.#calls.write(
+      { name: 'getAndSet', fields: value === null ? CALL : REPLACE },
+      options,
+      command,
+      (result) => readsOf(result)[0] ?? null,
+    )
   }
 
   /**
@@ -284,23 +300,14 @@ export class Client {
    * @example
    * await client.expire('session:7', { inMs: 60_000 })
    */
-  expire(
-    key: Bytes,
-    when: { readonly inMs: number } | { readonly at: Date | number } | null,
-    options: CallOptions = NO_OPTIONS,
-  ): Promise<boolean> {
-    const command = (): WriteCommand => {
-      const expiry = toExpiry(
-        when === null ? {} : 'inMs' in when ? { expiresInMs: when.inMs } : { expiresAt: when.at },
-      )
-      if (expiry.type === 'span') return { type: 'expire-in', key: toKey(key), ms: expiry.ms }
-      return {
-        type: 'expire',
-        key: toKey(key),
-        atWallMs: expiry.type === 'set' ? expiry.atWallMs : asMillis(0),
-      }
-    }
-    return this.#calls.write(options, command, (result) => result.type === 'written')
+  expire(key: Bytes, when: Moment | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
+    const command = () => toExpireCommand(toKey(key), when)
+    return this.#calls.write(
+      { name: 'expire', fields: CALL },
+      options,
+      command,
+      (result) => result.type === 'written',
+    )
   }
 
   /**
@@ -324,7 +331,7 @@ export class Client {
       this.#calls.checkOneChain(keys)
       return built
     }
-    return this.#calls.write(options, command, (result) =>
+    return this.#calls.write({ name: 'transaction', fields: CALL }, options, command, (result) =>
       transactionOutcomeOf(result, (transaction.write?.length ?? 0) > 0),
     )
   }
@@ -388,7 +395,8 @@ export class Client {
    * )
    */
   async script(source: string, options: ScriptOptions): Promise<ScriptValue> {
-    const { keys, args = [], ...how } = options
+    checkFields('script', options, SCRIPT)
+    const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
     const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
     const [reply] = await this.#calls.runRequests(keys.map(toKey), [request], all)
@@ -406,6 +414,7 @@ export class Client {
    * for await (const { key, value } of client.scan({ prefix: 'user:' })) console.log(key, value.length)
    */
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
+    checkFields('scan', options, SCAN)
     const { prefix = '', pageSize = PAGE_SIZE } = options
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX) {
       throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
@@ -438,10 +447,11 @@ export class Client {
    * for await (const { key, seq, deleted, value } of changes) console.log(seq, key, deleted)
    */
   watch(prefix: Bytes = '', options: WatchOptions = NO_OPTIONS): Watch {
+    checkFields('watch', options, WATCH)
     const { fromSeq, snapshot = false, readPolicy } = options
     if (snapshot && fromSeq !== undefined) throw badArgument('watch: use either fromSeq or snapshot')
     const from = toPrefix(prefix)
-    const how = readPolicy === undefined ? NO_OPTIONS : { readPolicy }
+    const how = readPolicy === undefined ? NO_OPTIONS : { readPolicy: toPolicy(readPolicy) }
     const starts = this.#engine.chains.map((chain) => ({
       chain,
       fromSeq: toFromSeq(fromSeq, chain),
@@ -471,7 +481,8 @@ export class Client {
    * @example
    * for (const { server, error } of await client.status()) console.log(server, error?.message ?? 'is up')
    */
-  status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
+  async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
+    checkFields('status', options, CALL)
     return Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options)))
   }
 

@@ -9,11 +9,13 @@ import type { TlsSource } from '../transport/tls-options.ts'
 import { badArgument, toPolicy, toTimeout } from './arguments.ts'
 import { Client } from './client.ts'
 import type { ReadPolicy } from './core/events.ts'
-import { CLIENT_LIMITS, type ClientLimits } from './core/limits.ts'
+import { CLIENT_LIMITS, type ClientLimits, checkLimits } from './core/limits.ts'
 import { CACHE_LIMITS, type CacheLimits } from './core/read-cache.ts'
 import { createClientState } from './core/state.ts'
 import { Engine } from './engine.ts'
+import { type Fields, numbersLike, TLS } from './fields.ts'
 import { nodeLoop } from './node-timers.ts'
+import { checkFields } from './option-fields.ts'
 
 export interface ConnectOptions {
   /**
@@ -70,6 +72,23 @@ export interface ConnectOptions {
   readonly limits?: Partial<ClientLimits>
 }
 
+const CONNECT: Fields<ConnectOptions> = {
+  servers: ['array'],
+  transport: ['string'],
+  cluster: ['string'],
+  clusterId: ['string'],
+  user: ['string'],
+  password: ['string'],
+  tls: ['object', 'function'],
+  readPolicy: ['string'],
+  zone: ['string'],
+  timeoutMs: ['number'],
+  connectTimeoutMs: ['number'],
+  exactlyOnce: ['boolean'],
+  cache: ['boolean', 'object'],
+  limits: ['object'],
+}
+
 const CLUSTER = 'catenary'
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
@@ -92,6 +111,13 @@ const CONNECT_TIMEOUT_MS = 5_000
  * const client = await connect({ servers: ['127.0.0.1:7001'], user: 'ann', password })
  */
 export async function connect(options: ConnectOptions): Promise<Client> {
+  checkFields('connect', options, CONNECT)
+  const { servers, tls, cache, limits = {} } = options
+  if (!servers?.every((server) => typeof server === 'string'))
+    throw badArgument('servers: name them in an array of strings')
+  if (typeof tls === 'object') checkFields('connect: tls', tls, TLS)
+  if (typeof cache === 'object') checkFields('connect: cache', cache, numbersLike(CACHE_LIMITS))
+  checkFields('connect: limits', limits, numbersLike(CLIENT_LIMITS))
   return connectOver(options, dialler(options))
 }
 
@@ -128,7 +154,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     rng,
     zone,
     exactlyOnce,
-    limits: { ...CLIENT_LIMITS, ...limits },
+    limits: toClientLimits(limits),
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),
   })
@@ -144,6 +170,14 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
   } catch (error) {
     await engine.close()
     throw error
+  }
+}
+
+function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
+  try {
+    return checkLimits({ ...CLIENT_LIMITS, ...limits })
+  } catch (error) {
+    throw badArgument((error as RangeError).message)
   }
 }
 

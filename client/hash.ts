@@ -12,6 +12,7 @@ import type { CallOptions, GetOptions } from './options.ts'
 export type HashFields = Readonly<Record<string, Bytes>> | Iterable<readonly [Bytes, Bytes]>
 
 const NO_OPTIONS = {}
+const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a name and a value'
 
 /**
  * Fields with values under one key, as in Redis. Each field is stored by itself: a change costs what the
@@ -81,6 +82,7 @@ export class Hash {
   ): Promise<number> {
     const isOne = typeof first === 'string' || first instanceof Uint8Array
     const fields: HashFields = isOne ? [[first, second as Bytes]] : first
+    if (!isOne && third !== NO_OPTIONS) throw badArgument('set: the options follow the fields')
     const options = isOne ? third : (second as CallOptions)
     return (await this.#commands.write([setting(fields)], options)) as number
   }
@@ -98,6 +100,7 @@ export class Hash {
   /** Deletes one field, or several in one step. @returns how many there were. */
   async delete(fields: Bytes | readonly Bytes[], options: CallOptions = NO_OPTIONS): Promise<number> {
     const all = typeof fields === 'string' || fields instanceof Uint8Array ? [fields] : fields
+    if (!Array.isArray(all)) throw badArgument('delete: name a field, or an array of fields')
     if (all.length === 0) return 0
     return (await this.#commands.write([['HDEL', ...all]], options)) as number
   }
@@ -130,7 +133,9 @@ export class Hash {
 }
 
 function setting(fields: HashFields): KeyCommand {
+  if (typeof fields !== 'object' || fields === null) throw badArgument(FIELDS_ARE)
   const pairs = Symbol.iterator in fields ? [...fields] : Object.entries(fields)
+  if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2)) throw badArgument(FIELDS_ARE)
   if (pairs.length === 0) throw badArgument('a hash has at least one field: name one')
   return ['HSET', ...pairs.flatMap(([field, value]) => [field, toValue(value)])]
 }

@@ -1,7 +1,9 @@
-import type { CollectionType } from '../protocol/collections.ts'
+import { COLLECTIONS, type CollectionType } from '../protocol/collections.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { type Bytes, badArgument, PAGE_SIZE_MAX } from './arguments.ts'
+import type { Fields } from './fields.ts'
+import { CALL, checkFields, GET } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
 import { ErrorReply, readReply } from './replies.ts'
 
@@ -27,6 +29,7 @@ export class KeyCommands {
   }
 
   async read(command: KeyCommand, options: GetOptions): Promise<unknown> {
+    checkFields(command[0], options, GET)
     const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
     return this.#valueIn(reply, 'BAD_ARGUMENT')
   }
@@ -37,6 +40,7 @@ export class KeyCommands {
     options: CallOptions,
     refusal: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
+    checkFields(commands.at(-1)?.[0] ?? '', options, CALL)
     const requests = commands.map((command) => this.#requestOf(command))
     const replies = await this.#run(requests, { writes: true, ...options })
     return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
@@ -71,6 +75,7 @@ export interface Member {
   readonly value: Buffer
 }
 
+const MEMBERS: Fields<MembersOptions> = { ...GET, pageSize: ['number'] }
 const PAGE_SIZE = 256
 const EMPTY = Buffer.alloc(0)
 
@@ -84,8 +89,12 @@ const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
 export async function* scanMembers(
   commands: Reads,
   type: CollectionType,
-  { pageSize = PAGE_SIZE, ...options }: MembersOptions,
+  given: MembersOptions,
 ): AsyncGenerator<Member, void, void> {
+  if (!COLLECTIONS.includes(type))
+    throw badArgument(`members: the type is one of ${COLLECTIONS.join(', ')}, not ${JSON.stringify(type)}`)
+  checkFields('members', given, MEMBERS)
+  const { pageSize = PAGE_SIZE, ...options } = given
   if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX)
     throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
   for (let cursor: string | null = '0'; cursor !== null; ) {

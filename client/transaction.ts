@@ -4,6 +4,7 @@ import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import { badArgument, toCondition, toExpiry, toKey, toValue } from './arguments.ts'
+import { COMPARE, checkFields, DELETE_STEP, PUT_STEP, TRANSACTION } from './option-fields.ts'
 import type { Transaction, TransactionCompare, TransactionWrite } from './options.ts'
 
 /** Builds the command of a transaction, and lists all its keys. */
@@ -11,6 +12,7 @@ export function toTransaction(transaction: Transaction): {
   readonly command: WriteCommand
   readonly keys: readonly Key[]
 } {
+  checkFields('transaction', transaction, TRANSACTION)
   const compares = (transaction.compare ?? []).map(toCompare)
   const reads = (transaction.read ?? []).map(toKey)
   const writes = (transaction.write ?? []).map(toMutation)
@@ -30,6 +32,7 @@ export function toTransaction(transaction: Transaction): {
 }
 
 function toCompare(compare: TransactionCompare): Compare {
+  checkFields('a compare of a transaction', compare, COMPARE)
   const { ifValue } = compare
   const other = toCondition(compare)
   const condition: Condition | null =
@@ -41,9 +44,12 @@ function toCompare(compare: TransactionCompare): Compare {
 }
 
 function toMutation(write: TransactionWrite): Mutation {
-  const key = toKey(write.key)
-  if (write.value === null) return { type: 'delete', key }
-  return { type: 'put', key, value: toValue(write.value), expiry: toExpiry(write) }
+  if (write?.value === null) {
+    checkFields('a delete of a transaction', write, DELETE_STEP)
+    return { type: 'delete', key: toKey(write.key) }
+  }
+  checkFields('a write of a transaction', write, PUT_STEP)
+  return { type: 'put', key: toKey(write.key), value: toValue(write.value), expiry: toExpiry(write) }
 }
 
 /** A key of a command, by which it finds its chain. @throws {StoreError} `BAD_ARGUMENT`: it has none. */

@@ -23,6 +23,7 @@ import type {
 import { CoordinatorError, errorOf, isCoordinatorError } from './errors.ts'
 import { keepReading } from './keep-reading.ts'
 import { createOp, EVERYBODY } from './new-znodes.ts'
+import { ADD_WATCH, CREATE, checkFields, checkStep, RECONFIG, WATCH } from './option-fields.ts'
 import type { SessionPlatform } from './platform.ts'
 import { CoordinatorSession } from './session.ts'
 import type { StayingKind, WatchKind } from './watch-table.ts'
@@ -94,6 +95,7 @@ class SessionClient implements CoordinatorClient {
   /** It is no `async` function: the answer would come a moment later, after those of later requests. */
   create(path: string, data: ZnodeData, options: CreateOptions = {}): Promise<string> {
     try {
+      checkFields('create', options, CREATE)
       const { type, ...request } = this.#newZnode(path, data, options)
       return this.#session.ask(type, request, `create ${path}`, (response) => this.#clientPath(response.path))
     } catch (error) {
@@ -120,9 +122,9 @@ class SessionClient implements CoordinatorClient {
     return this.#session.ask('delete', request, `delete ${path}`, () => undefined)
   }
 
-  exists(path: string, { watch }: WatchOption = {}): Promise<Stat | null> {
+  exists(path: string, options: WatchOption = {}): Promise<Stat | null> {
     const full = this.#serverPath(path)
-    const watching = this.#watching(full, watch)
+    const watching = this.#watching(full, options)
     return this.#session.ask<'exists', Stat | null>(
       'exists',
       { path: full, watch: watching.atServer },
@@ -139,9 +141,9 @@ class SessionClient implements CoordinatorClient {
     )
   }
 
-  getData(path: string, { watch }: WatchOption = {}): Promise<Znode> {
+  getData(path: string, options: WatchOption = {}): Promise<Znode> {
     const full = this.#serverPath(path)
-    const watching = this.#watching(full, watch)
+    const watching = this.#watching(full, options)
     const request = { path: full, watch: watching.atServer }
     return this.#session.ask('getData', request, `getData ${path}`, ({ data, stat }) => {
       watching.begin('data')
@@ -150,7 +152,9 @@ class SessionClient implements CoordinatorClient {
   }
 
   /** A one-shot watch, and whether the server has to know it. */
-  #watching(path: string, watch: WatchCallback | undefined) {
+  #watching(path: string, options: WatchOption) {
+    checkFields(`reading ${path}`, options, WATCH)
+    const { watch } = options
     const { watches } = this.#session
     const atServer = watch !== undefined && !watches.isCovered(path)
     return {
@@ -168,9 +172,9 @@ class SessionClient implements CoordinatorClient {
     return this.#session.ask('setData', request, `setData ${path}`, ({ stat }) => stat)
   }
 
-  getChildren(path: string, { watch }: WatchOption = {}): Promise<readonly string[]> {
+  getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
     const full = this.#serverPath(path)
-    const watching = this.#watching(full, watch)
+    const watching = this.#watching(full, options)
     const request = { path: full, watch: watching.atServer }
     return this.#session.ask('getChildren', request, `getChildren ${path}`, ({ children }) => {
       watching.begin('child')
@@ -178,7 +182,9 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  reconfig({ joining = '', leaving = '', version = ANY_VERSION }: Reconfiguration): Promise<Znode> {
+  reconfig(change: Reconfiguration): Promise<Znode> {
+    checkFields('reconfig', change, RECONFIG)
+    const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
     return this.#session.ask('reconfig', request, 'reconfig', ({ data, stat }) => ({
       data: data ?? NOTHING,
@@ -200,13 +206,10 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  async addWatch(
-    path: string,
-    deliver: WatchCallback,
-    { recursive = false }: AddWatchOptions = {},
-  ): Promise<Stop> {
+  async addWatch(path: string, deliver: WatchCallback, options: AddWatchOptions = {}): Promise<Stop> {
+    checkFields('addWatch', options, ADD_WATCH)
     const full = this.#serverPath(path)
-    const kind = recursive ? 'persistentRecursive' : 'persistent'
+    const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
     const callback: WatchCallback = (event) => deliver(event) // added twice, it is called twice
     const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
@@ -345,6 +348,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   #multiOp(step: MultiStep): MultiOp {
+    checkStep(step)
     const path = this.#serverPath(step.path)
     switch (step.type) {
       case 'create':
@@ -387,5 +391,11 @@ function int32(version: number): number {
   throw new CoordinatorError('BAD_ARGUMENTS', `a version is a whole number of 32 bits, unlike ${version}`)
 }
 
-const bytesOf = (data: ZnodeData): Uint8Array | null =>
-  typeof data === 'string' ? encoder.encode(data) : data
+function bytesOf(data: ZnodeData): Uint8Array | null {
+  if (typeof data === 'string') return encoder.encode(data)
+  if (data === null || data instanceof Uint8Array) return data
+  throw new CoordinatorError(
+    'BAD_ARGUMENTS',
+    `the data of a znode is a string, bytes or null, not ${typeof data}`,
+  )
+}

@@ -9,9 +9,11 @@
  * *One transaction*: the writer replaces all parts by one `multi`, which also raises the version of their
  * parent. A reader that finds the same version before and after has read one configuration.
  */
+
 import type { CoordinatorClient, MultiStep, Stop, WatchCallback, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { persistently, untilFired, type WaitOptions } from './persistence.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
+import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
 
 export type Parts = Readonly<Record<string, ZnodeData>>
 export type Configuration = ReadonlyMap<string, Uint8Array>
@@ -59,6 +61,7 @@ export async function readWithReady(
   path: string,
   options: WaitOptions = {},
 ): Promise<Configuration> {
+  checkFields('readWithReady', options, WAIT)
   for (;;) {
     const found = await persistently(() => tryReadWithReady(client, path), options.signal)
     if (found !== null) return found

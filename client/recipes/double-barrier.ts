@@ -7,11 +7,13 @@
  * the next round begins while the last one ends. Here the barrier's dataVersion is the number of the round.
  * One transaction ends a round: it deletes `ready` and raises the version. A process registers for one round.
  */
+
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
 import { inOrder } from './held-znode.ts'
 import { deleteOwn, findByPrefix, type Making, uniquePrefix, withOwnZnode } from './own-znode.ts'
-import { persistently, untilFired, untilGone, type WaitOptions } from './persistence.ts'
+import { persistently, untilFired, untilGone, WAIT, type WaitOptions } from './persistence.ts'
 
 const READY = 'ready'
 
@@ -45,6 +47,7 @@ export async function enterBarrier(
   count: number,
   options: WaitOptions = {},
 ): Promise<Inside> {
+  checkFields('enterBarrier', options, WAIT)
   await persistently(() => client.ensurePath(path), options.signal)
   for (;;) {
     const round = await openRound(client, path, options)

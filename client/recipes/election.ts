@@ -1,6 +1,7 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { type HeldZnode, type HoldOptions, inOrder, predecessor, standInLine } from './held-znode.ts'
+import { checkFields, DATA } from '../coordinator/option-fields.ts'
+import { type HeldZnode, HOLD, type HoldOptions, inOrder, predecessor, standInLine } from './held-znode.ts'
 import { persistently } from './persistence.ts'
 
 /**
@@ -15,12 +16,14 @@ import { persistently } from './persistence.ts'
  * const office = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
  * await lead({ signal: office.signal, term: office.token })
  */
-export const becomeLeader = (
+export async function becomeLeader(
   client: CoordinatorClient,
   path: string,
   options: { readonly data?: ZnodeData } & HoldOptions = {},
-): Promise<HeldZnode> =>
-  standInLine(client, { ...options, parent: path, label: 'candidate', blockedBy: predecessor })
+): Promise<HeldZnode> {
+  checkFields('becomeLeader', options, { ...HOLD, data: DATA })
+  return standInLine(client, { ...options, parent: path, label: 'candidate', blockedBy: predecessor })
+}
 
 /** The leader's data and token; null while there is no leader. It may be a moment old. */
 export function leaderOf(

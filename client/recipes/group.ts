@@ -1,5 +1,6 @@
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
-import { HeldZnode } from './held-znode.ts'
+import { checkFields, DATA } from '../coordinator/option-fields.ts'
+import { HeldZnode, HOLD, type HoldOptions } from './held-znode.ts'
 import { sequentialZnode, withOwnZnode } from './own-znode.ts'
 
 /**
@@ -17,8 +18,9 @@ import { sequentialZnode, withOwnZnode } from './own-znode.ts'
 export async function joinGroup(
   client: CoordinatorClient,
   path: string,
-  options: { readonly name?: string; readonly data?: ZnodeData; readonly signal?: AbortSignal } = {},
+  options: { readonly name?: string; readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> {
+  checkFields('joinGroup', options, { ...HOLD, name: ['string'], data: DATA })
   const { name = 'member', data = null, signal } = options
   const making = sequentialZnode(client, { parent: path, label: name, data, ephemeral: true })
   return withOwnZnode(client, making, (own) => HeldZnode.of(client, own, options), signal)

@@ -2,10 +2,12 @@
  * The ephemeral znode that holds a lock, an office or a place in a line. The session may end here or at the
  * servers first, see `HeldZnode.signal`.
  */
+
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
 import { CoordinatorError } from '../coordinator/errors.ts'
+import type { Fields } from '../fields.ts'
 import { atMost, deleteOwn, sequentialZnode, withOwnZnode } from './own-znode.ts'
-import { persistently, untilGone, type WaitOptions } from './persistence.ts'
+import { persistently, untilGone, WAIT, type WaitOptions } from './persistence.ts'
 
 /** The number that the coordinator appended: order of arrival. */
 export const sequenceOf = (name: string): number => Number(name.slice(-10))
@@ -25,6 +27,8 @@ export interface HoldOptions extends WaitOptions {
    */
   readonly keepWhileCutOff?: boolean
 }
+
+export const HOLD: Fields<HoldOptions> = { ...WAIT, keepWhileCutOff: ['boolean'] }
 
 /** Something that is held by an ephemeral znode: a lock, an office, a membership. */
 export class HeldZnode implements AsyncDisposable {

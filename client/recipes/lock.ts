@@ -1,8 +1,9 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { HeldZnode, predecessor, standInLine } from './held-znode.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
+import { HeldZnode, HOLD, type HoldOptions, predecessor, standInLine } from './held-znode.ts'
 import { findByData, withOwnZnode } from './own-znode.ts'
-import { untilGone, type WaitOptions } from './persistence.ts'
+import { untilGone } from './persistence.ts'
 
 /**
  * Takes a lock; waits for its turn, first come first served (ZooKeeper §2.4, *Simple Locks without Herd
@@ -19,12 +20,14 @@ import { untilGone, type WaitOptions } from './persistence.ts'
  * await using lock = await acquireLock(zk, '/locks/report')
  * await store.put('report', text, { ifVersion })  // and see docs/RECIPES.md for lock.token
  */
-export const acquireLock = (
+export async function acquireLock(
   client: CoordinatorClient,
   path: string,
-  options: WaitOptions = {},
-): Promise<HeldZnode> =>
-  standInLine(client, { ...options, parent: path, label: 'lock', blockedBy: predecessor })
+  options: HoldOptions = {},
+): Promise<HeldZnode> {
+  checkFields('acquireLock', options, HOLD)
+  return standInLine(client, { ...options, parent: path, label: 'lock', blockedBy: predecessor })
+}
 
 /**
  * The paper's first lock (ZooKeeper §2.4, *Simple Locks*): one znode that everybody tries to create, and
@@ -36,8 +39,9 @@ export const acquireLock = (
 export async function acquireSimpleLock(
   client: CoordinatorClient,
   path: string,
-  options: WaitOptions = {},
+  options: HoldOptions = {},
 ): Promise<HeldZnode> {
+  checkFields('acquireSimpleLock', options, HOLD)
   const { signal } = options
   for (;;) {
     const id = client.platform.uniqueId()

@@ -1,5 +1,6 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
+import type { Fields } from '../fields.ts'
 
 /** Options of every recipe that waits. */
 export interface WaitOptions {
@@ -12,6 +13,8 @@ export interface WaitOptions {
   /** Called each time that this client wakes up to look again, which shows the cost of a herd. */
   readonly onWakeUp?: () => void
 }
+
+export const WAIT: Fields<WaitOptions> = { signal: ['object'], onWakeUp: ['function'] }
 
 /**
  * Repeats a request while its connection is lost and the session lasts. The request must be harmless when

@@ -8,11 +8,13 @@
  * consumer takes the item. So each item is processed at least once. For *exactly once*, make the effect of
  * the work conditional (docs/RECIPES.md).
  */
+
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
 import { inOrder } from './held-znode.ts'
 import { deleteOwn, findByData, sequentialZnode, withOwnZnode } from './own-znode.ts'
-import { persistently, untilFired, type WaitOptions } from './persistence.ts'
+import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
 
 export interface QueueItem {
   readonly data: Uint8Array
@@ -43,6 +45,7 @@ export async function dequeue(
   path: string,
   options: WaitOptions = {},
 ): Promise<QueueItem> {
+  checkFields('dequeue', options, WAIT)
   for (const below of ['items', 'claims'])
     await persistently(() => client.ensurePath(`${path}/${below}`), options.signal)
   for (;;) {

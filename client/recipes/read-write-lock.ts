@@ -1,6 +1,6 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
-import { type HeldZnode, isNamed, predecessor, standInLine } from './held-znode.ts'
-import type { WaitOptions } from './persistence.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
+import { type HeldZnode, HOLD, type HoldOptions, isNamed, predecessor, standInLine } from './held-znode.ts'
 
 /**
  * Takes a lock for writing: nobody else holds it meanwhile (ZooKeeper §2.4, *Read/Write Locks*). Waits for
@@ -8,12 +8,14 @@ import type { WaitOptions } from './persistence.ts'
  *
  * @throws as `acquireLock`.
  */
-export const acquireWriteLock = (
+export async function acquireWriteLock(
   client: CoordinatorClient,
   path: string,
-  options: WaitOptions = {},
-): Promise<HeldZnode> =>
-  standInLine(client, { ...options, parent: path, label: 'write', blockedBy: predecessor })
+  options: HoldOptions = {},
+): Promise<HeldZnode> {
+  checkFields('acquireWriteLock', options, HOLD)
+  return standInLine(client, { ...options, parent: path, label: 'write', blockedBy: predecessor })
+}
 
 /**
  * Takes a lock for reading, together with other readers, after every earlier writer. Readers that come after
@@ -25,12 +27,14 @@ export const acquireWriteLock = (
  *
  * @throws as `acquireLock`.
  */
-export const acquireReadLock = (
+export async function acquireReadLock(
   client: CoordinatorClient,
   path: string,
-  options: WaitOptions = {},
-): Promise<HeldZnode> =>
-  standInLine(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
+  options: HoldOptions = {},
+): Promise<HeldZnode> {
+  checkFields('acquireReadLock', options, HOLD)
+  return standInLine(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
+}
 
 function writerBefore(own: string, line: readonly string[]): string | null {
   return line.slice(0, line.indexOf(own)).findLast((name) => isNamed(name, 'write')) ?? null

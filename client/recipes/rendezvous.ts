@@ -1,6 +1,7 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { persistently, untilFired, type WaitOptions } from './persistence.ts'
+import { checkFields } from '../coordinator/option-fields.ts'
+import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
 
 /**
  * Creates the znode in which a master will publish its address (ZooKeeper §2.4, *Rendezvous*). Whoever starts
@@ -12,8 +13,10 @@ import { persistently, untilFired, type WaitOptions } from './persistence.ts'
 export async function openRendezvous(
   client: CoordinatorClient,
   path: string,
-  { ephemeral = false }: { readonly ephemeral?: boolean } = {},
+  options: { readonly ephemeral?: boolean } = {},
 ): Promise<void> {
+  checkFields('openRendezvous', options, { ephemeral: ['boolean'] })
+  const { ephemeral = false } = options
   await persistently(async () => {
     try {
       await client.create(path, null, { ephemeral })
@@ -39,6 +42,7 @@ export async function meet(
   path: string,
   options: WaitOptions = {},
 ): Promise<Uint8Array> {
+  checkFields('meet', options, WAIT)
   let data: Uint8Array = new Uint8Array(0)
   while (data.length === 0) {
     await untilFired(

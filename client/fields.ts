@@ -1,0 +1,68 @@
+/**
+ * Checks the objects that applications pass in. A misspelt condition must not become a write without a
+ * condition, and a caller in JavaScript has no compiler to notice it.
+ */
+import type { TlsOptions } from '../transport/tls-options.ts'
+
+export type Kind =
+  | 'boolean'
+  | 'number'
+  | 'string'
+  | 'function'
+  | 'bytes'
+  | 'date'
+  | 'array'
+  | 'object'
+  | 'null'
+
+/** Lists the kinds of value that each field may have. The compiler demands every field of the type. */
+export type Fields<Given> = { readonly [Name in keyof Given]-?: readonly Kind[] }
+
+export const BYTES = ['string', 'bytes'] as const
+
+export const TLS: Fields<TlsOptions> = {
+  ca: BYTES,
+  cert: BYTES,
+  key: BYTES,
+  servername: ['string'],
+  unit: ['string'],
+}
+
+/**
+ * Says what is wrong with an object: it is none, it has an unknown field, or a value is of the wrong kind. A
+ * known field whose value is `undefined` counts as absent.
+ *
+ * @returns null if nothing is wrong.
+ */
+export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown>>): string | null {
+  if (kindOf(given) !== 'object')
+    return `expected an object with any of ${namesOf(fields)}, not ${kindOf(given)}`
+  const values = given as Readonly<Record<string, unknown>>
+  for (const name in values) {
+    const kinds: readonly string[] | undefined = Object.hasOwn(fields, name) ? fields[name] : undefined
+    if (kinds === undefined)
+      return `there is no option ${JSON.stringify(name)}; use any of ${namesOf(fields)}`
+    const kind = kindOf(values[name])
+    if (kind !== 'undefined' && !kinds.includes(kind))
+      return `${name}: expected ${kinds.join(' or ')}, not ${kind}`
+  }
+  return null
+}
+
+/** Lists the fields of limits or other settings that are all numbers, from their defaults. */
+export const numbersLike = <Given extends object>(defaults: Given): Fields<Given> =>
+  Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as Fields<Given>
+
+const namesOf = (fields: object) => Object.keys(fields).join(', ')
+
+function kindOf(value: unknown): string {
+  if (typeof value !== 'object') return typeof value
+  if (value === null) return 'null'
+  if (Object.getPrototypeOf(value) === Object.prototype) return 'object'
+  if (value instanceof Uint8Array) return 'bytes'
+  if (Object.prototype.toString.call(value) === '[object Date]') return 'date'
+  if (Array.isArray(value)) return 'array'
+  // The contents of these are no fields, so they would look like an empty object.
+  if (Symbol.iterator in value) return 'collection'
+  return 'then' in value ? 'promise' : 'object'
+}

@@ -1,0 +1,158 @@
+/** Callers in JavaScript can pass anything. What a call does not understand must change nothing. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { type Client, connect } from '../../client/index.ts'
+import * as recipes from '../../client/recipes/index.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+type Call = [method: string, ...args: unknown[]]
+
+/** Calls a method without the help of the compiler. A generator does its work when it is first asked. */
+async function run(target: object, [method, ...args]: Call): Promise<unknown> {
+  const result: { next?: () => unknown } | undefined = Reflect.apply(
+    Reflect.get(target, method),
+    target,
+    args,
+  )
+  return typeof result?.next === 'function' ? result.next() : result
+}
+
+const cases = (...calls: Call[]) => calls.map((call) => [call] as const)
+
+describe('the client of the store', () => {
+  let solo: SoloServer
+  let client: Client
+  let servers: string[]
+  const state = async () => [await client.get('lock'), await client.hash('h').getAll()]
+
+  beforeAll(async () => {
+    solo = await startSoloServer({ chains: 1, native: { cluster: 'catenary', onProtocolError: () => {} } })
+    servers = [`127.0.0.1:${solo.server.address?.port}`]
+    client = await connect({ servers })
+    await client.put('lock', '1', { expiresInMs: 3_600_000 })
+    await client.hash('h').set('f', '1')
+  })
+
+  afterAll(async () => {
+    await client?.close()
+    await solo?.close()
+  })
+
+  const write = [{ key: 'lock', value: 'thief' }]
+  test.each(
+    cases(
+      ['put', 'lock', 'thief', { NX: true }],
+      ['put', 'lock', 'thief', 'NX'],
+      ['put', 'lock', 'thief', null],
+      ['put', 'lock', 'thief', new Map([['ifAbsent', true]])],
+      ['put', 'lock', 'thief', { ifPresent: 'no' }],
+      ['put', 'lock', 'thief', { expiresInMs: '100' }],
+      ['put', 'lock', 'thief', { constructor: 1 }],
+      ['delete', 'lock', { ifValue: 'other' }],
+      ['delete', 'lock', 'second key'],
+      ['compareAndSet', 'lock', '1', '2', { ttl: 5 }],
+      ['compareAndSet', 'lock', '1', null, { expiresInMs: 5 }],
+      ['getAndSet', 'lock', '2', { ifAbsent: true }],
+      ['append', 'lock', '2', { ifVersion: 99 }],
+      ['prepend', 'lock', '2', { ifVersion: 99 }],
+      ['increment', 'lock', 1, { expiresInMs: 5 }],
+      ['decrement', 'lock', 1, { min: 1 }],
+      ['expire', 'lock', { seconds: 60 }],
+      ['expire', 'lock', { inMs: undefined }],
+      ['expire', 'lock', { inMs: 5, at: 5 }],
+      ['expire', 'lock', 60],
+      ['transaction', { compares: [{ key: 'lock', ifAbsent: true }], write }],
+      ['transaction', { compare: [{ key: 'lock', ifPresent: true, value: '2' }], write }],
+      ['transaction', { write: [{ key: 'lock', value: 'thief', ifAbsent: true }] }],
+      ['transaction', { write: [{ key: 'lock', value: null, ifVersion: 99 }] }],
+      ['transaction', { write: [null] }],
+      ['transaction', { read: 'lock' }],
+      ['transaction', { write }, { ifAbsent: true }],
+      ['script', 'return 1', { keys: ['lock'], arguments: ['1'] }],
+      ['script', 'return 1'],
+      ['get', 'lock', { consistent: true }],
+      ['get', 'lock', { consistency: { maxAgeMs: 5, maxVersions: 1 } }],
+      ['getMany', 'lock'],
+      ['getMany', ['lock'], { limit: 1 }],
+      ['scan', { match: 'x*' }],
+      ['scan', 'prefix'],
+      ['members', 'h', 'stream'],
+      ['members', 'h', 'hash', { count: 1 }],
+      ['watch', '', { from: 1 }],
+      ['status', { timeout: 5 }],
+    ),
+  )('refuses %j', async (call) => {
+    const before = await state()
+    await expect(run(client, call)).rejects.toMatchObject({ code: 'BAD_ARGUMENT', outcome: 'definite' })
+    expect(await state()).toEqual(before)
+  })
+
+  test.each(
+    cases(
+      ['set', 'f', '2', { ifAbsent: true }],
+      ['set', ['f2', 'g3']],
+      ['set', { f: '2' }, { expiresInMs: 5 }],
+      ['replace', { f: '2' }, { keepExpiry: true }],
+      ['delete', 'f', 'g'],
+      ['increment', 'f', 1, { max: 1 }],
+      ['get', 'f', { stale: true }],
+    ),
+  )('refuses %j of a hash', async (call) => {
+    const before = await state()
+    await expect(run(client.hash('h'), call)).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+    expect(await state()).toEqual(before)
+  })
+
+  test.each([
+    { username: 'ann' },
+    { exactlyOnce: 'false' },
+    { cache: { maxKeys: 5 } },
+    { limits: { outstanding: 5 } },
+    { limits: { outstandingMax: 0 } },
+    { tls: { rejectUnauthorized: false } },
+    { servers: 'localhost:7001' },
+  ])('refuses to connect with %j', (options) =>
+    expect(run({ connect }, ['connect', { servers, ...options }])).rejects.toMatchObject({
+      code: 'BAD_ARGUMENT',
+    }),
+  )
+
+  test('names the options that it knows, and takes undefined for an absent one', async () => {
+    await expect(run(client, ['put', 'k', 'v', { NX: true }])).rejects.toThrow(/no option "NX".*ifAbsent/)
+    expect(await run(client, ['put', 'k', 'v', { timeoutMs: undefined }])).toMatchObject({ applied: true })
+  })
+})
+
+describe('the client of the coordinators', () => {
+  // Nobody listens there, so a request that is not refused waits.
+  const client = coordinator({ servers: '127.0.0.1:1' })
+  afterAll(() => client.close())
+  const refusal = { code: 'BAD_ARGUMENTS' }
+
+  test.each(
+    cases(
+      ['create', '/a', null, { mode: 'EPHEMERAL' }],
+      ['create', '/a', { ephemeral: true }],
+      ['getData', '/a', { watcher: () => {} }],
+      ['exists', '/a', () => {}],
+      ['getChildren', '/a', { watch: true }],
+      ['addWatch', '/a', () => {}, { deep: true }],
+      ['reconfig', { add: 'server.4' }],
+      ['multi', [{ type: 'delete', path: '/a', ifVersion: 1 }]],
+      ['multi', [{ type: 'remove', path: '/a' }]],
+    ),
+  )('refuses %j', (call) => expect(run(client, call)).rejects.toMatchObject(refusal))
+
+  test.each(
+    'acquireLock acquireSimpleLock acquireReadLock acquireWriteLock becomeLeader joinGroup dequeue meet openRendezvous readWithReady'.split(
+      ' ',
+    ),
+  )('%s refuses an unknown option', (recipe) =>
+    expect(run(recipes, [recipe, client, '/a', { timeoutMs: 5 }])).rejects.toMatchObject(refusal),
+  )
+
+  test('refuses to open a session with an unknown option', () =>
+    expect(run({ coordinator }, ['coordinator', { servers: 'a:1', timeout: 5 }])).rejects.toMatchObject(
+      refusal,
+    ))
+})
