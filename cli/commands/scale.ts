@@ -24,6 +24,9 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
+const COMMON_TAG =
+  'warning: keys that share a chain now may be in different chains afterwards. Commands, transactions and scripts over several keys will then need a common {tag} in their keys, as in {user:1}.name and {user:1}.mail. A script also has to name one of its keys in KEYS.'
+
 export const scaleCommand = command({
   command: 'scale',
   describe: 'Change how many members the chains have, or how many chains there are, while they serve',
@@ -38,6 +41,7 @@ export const scaleCommand = command({
   epilogue: [
     'More members answer more reads, and a write waits for all of them. More chains share writes and data. The order is kept by the coordinators: the manager',
     'carries it out, also if this command ends. Where there are too few servers, it goes on as soon as others are started. `catenary status` shows how far it is.',
+    'With several chains, the keys of one command, transaction or script need a common {tag}.',
   ].join(' '),
   handler: async (args) => {
     const { replicas, chains, chain } = args
@@ -56,9 +60,11 @@ async function scaleChains(
   args: Arguments & { readonly chains: number },
 ): Promise<void> {
   const { chains, wait } = args
+  const before = await readClusterTree(client)
   const names = await orderChainCount(client, chains, accessOf(args).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
   say(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
+  if (chains > 1 && chains !== before.chains.length) note(COMMON_TAG)
   if (!wait) return say('the manager does it; `catenary slots list` shows how far it is')
   await waitFor(client, chainsUnderWay, 'The manager goes on by itself')
   say(`the cluster has ${counted}`)

@@ -47,6 +47,9 @@ test('an order that is too long is refused with the number of chains that fit, a
 
   const added = Number(refusal.exec(stderr)?.[1])
   expect(added).toBeGreaterThan(9000)
-  expect(await scale(1 + added)).toMatchObject({ status: 0 })
+  expect(await scale(1 + added)).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining('need a common {tag}'),
+  })
   expect(await client.getChildren(PATHS.slotOrders)).toHaveLength(added)
 }, 120_000)
