@@ -1,4 +1,5 @@
 import type { Arguments, Argv } from 'yargs'
+import { writtenOptions } from './unused-options.ts'
 
 const PREFIX = 'CATENARY_'
 
@@ -9,12 +10,11 @@ const PREFIX = 'CATENARY_'
 export function dropForeignVariables(argv: Arguments, yargs: Argv): void {
   // All options that the command declares; the types of yargs do not contain this method.
   const { key } = (yargs as unknown as { getOptions(): { key: Record<string, unknown> } }).getOptions()
-  const written = process.argv.slice(2)
+  const written = writtenOptions()
   for (const variable of Object.keys(process.env)) {
     if (!variable.startsWith(PREFIX)) continue
     const name = variable.slice(PREFIX.length).toLowerCase().replaceAll('_', '-')
-    const isWritten = written.some((word) => word === `--${name}` || word.startsWith(`--${name}=`))
-    if (name in key || isWritten) continue
+    if (name in key || written.includes(name)) continue
     for (const spelling of [name, camelCase(name), camelCase(name.replace(/^-+/, ''))]) delete argv[spelling]
   }
 }

@@ -3,6 +3,7 @@ import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
 import { numberWithin, wholeWithin } from '../numbers.ts'
 import { flag, number, numberOr, text, textOr } from '../option-kinds.ts'
+import { refuseOptions, refuseOtherOptions } from '../unused-options.ts'
 
 export const compareCommand = command({
   command: 'compare',
@@ -57,6 +58,7 @@ export const compareCommand = command({
   epilogue:
     'Systems that are not installed are left out, and the report names them. Ctrl-C stops everything that was started, and keeps and reports finished measurements.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted.',
   handler: async (args) => {
+    refuseUnused(args)
     const { runCompare, resumeCompare, listSystems, writeReportAgain, writeMarkdown } = await import(
       '../compare/run-compare.ts'
     )
@@ -95,6 +97,25 @@ export const compareCommand = command({
     process.exit(status)
   },
 })
+
+/** @throws {UsageError} an option does nothing in this way of running the command. */
+function refuseUnused(args: {
+  readonly list: boolean
+  readonly report: string | undefined
+  readonly markdown: string | undefined
+  readonly resume: string | undefined
+  readonly only: string | undefined
+}): void {
+  const takesOnly = (mode: string, ...others: string[]) =>
+    refuseOtherOptions([mode.replace(/ .*/, ''), ...others], `does nothing beside --${mode}`)
+  if (args.list) takesOnly('list')
+  else if (args.report !== undefined) takesOnly('report', 'out')
+  else if (args.markdown !== undefined) takesOnly('markdown', 'out')
+  else if (args.resume !== undefined) takesOnly('resume', 'data')
+  else if (args.only === 'elastic') takesOnly('only elastic', 'quick', 'out', 'data')
+  else if (args.only === 'losses') takesOnly('only losses', 'systems', 'rounds', 'delay-ms', 'out')
+  else refuseOptions(['delay-ms'], 'is for --only losses')
+}
 
 function words(text: string, option: string): string[] {
   const found = text.split(',').map((word) => word.trim())

@@ -9,6 +9,7 @@ import { command } from '../command.ts'
 import { exploreChain, exploreMove, exploreRaft } from '../explore/explore.ts'
 import { wholeWithin } from '../numbers.ts'
 import { flag, number, numberOr, text } from '../option-kinds.ts'
+import { refuseOptions, refuseOtherOptions } from '../unused-options.ts'
 
 const options = {
   members: number('Members of the chain, or of the ensemble. Default: 3; for a move, 2'),
@@ -56,6 +57,38 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options> & { readonly what: 'chain' | 'move' | 'raft' }
 
+const LIMIT_OPTIONS = ['depth', 'minutes', 'states', 'json', 'fault']
+/** The options that describe the scope of each model. */
+const SCOPE_OPTIONS: Readonly<Record<Arguments['what'], readonly (keyof typeof options)[]>> = {
+  chain: [
+    'members',
+    'writes',
+    'reads',
+    'crashes',
+    'hasty',
+    'every-order',
+    'joins',
+    'turns',
+    'lapses',
+    'restarts',
+    'snapshots',
+    'holds',
+  ],
+  move: [
+    'members',
+    'writes',
+    'reads',
+    'crashes',
+    'hasty',
+    'every-order',
+    'targets',
+    'moves',
+    'retries',
+    'power-cuts',
+  ],
+  raft: ['members', 'crashes', 'entries', 'campaigns', 'heartbeats', 'network'],
+}
+
 export const exploreCommand = command({
   command: 'explore <what>',
   describe:
@@ -77,6 +110,10 @@ export const exploreCommand = command({
   epilogue:
     'Exit status 0: no rule was broken. 1: one was, and the shortest way to it is printed (with --holds, perhaps a slightly longer one).',
   handler: async (argv) => {
+    refuseOtherOptions([...LIMIT_OPTIONS, ...SCOPE_OPTIONS[argv.what]], `is not for explore ${argv.what}`)
+    if (argv.fault !== undefined)
+      refuseOtherOptions(LIMIT_OPTIONS, 'does nothing beside --fault, which has its own scope')
+    if (argv['every-order']) refuseOptions(['holds'], 'does nothing beside --every-order')
     const limits = {
       depthMax:
         argv.depth === undefined

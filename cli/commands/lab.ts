@@ -8,6 +8,7 @@ import { clusterOption, coordinatorOption, parseAddress, splitList, transportOpt
 import { note, say } from '../output.ts'
 import { credentialsFor, storeOptions } from '../store.ts'
 import { clientTlsOptions, tlsOf } from '../tls-options.ts'
+import { refuseOtherOptions } from '../unused-options.ts'
 import { healthPage } from './health.ts'
 import { boardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
@@ -51,6 +52,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
   if (directory === '') throw new UsageError('--export: name a folder')
   if (connect !== undefined)
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
+  refuseOtherOptions(['export'], 'does nothing beside --export')
   const { exportSite } = await import('../../learn/page/serve/export-site.ts')
   say(`Wrote ${await exportSite(directory)} files to ${directory}.`)
   note('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
@@ -58,6 +60,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 
 async function serve(args: Arguments): Promise<void> {
   const { port, connect, cluster, transport } = args
+  if (connect === undefined) refuseOtherOptions(['port'], 'is for --connect')
   const addresses = connect === undefined ? null : splitList(connect)
   if (addresses?.length === 0) throw new UsageError('--connect: name at least one host:port')
   for (const address of addresses ?? []) checkAddress(address)

@@ -9,6 +9,7 @@ import { managerView } from '../manager-view.ts'
 import { flag } from '../option-kinds.ts'
 import { say } from '../output.ts'
 import { rebalanceSlots } from '../rebalance-slots.ts'
+import { refuseOptions } from '../unused-options.ts'
 import { waitFor } from '../wait-for.ts'
 import { writeOrder } from '../write-order.ts'
 import { outOfShape } from './scale.ts'
@@ -42,6 +43,8 @@ export const rebalanceCommand = command({
     'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again.',
   handler: async (args) => {
     const { by, plan, auto, wait } = args
+    if (plan) refuseOptions(['auto', 'wait'], 'does nothing beside --plan, which changes nothing')
+    if (auto !== undefined) refuseOptions(['wait'], 'does nothing beside --auto')
     await withEnsemble({ ...args, endless: wait }, async (client) => {
       if (by !== undefined) return rebalanceSlots(client, by, args)
       const tree = await readClusterTree(client)

@@ -13,6 +13,7 @@ import { coordinatorOption, outstandingOption } from '../options.ts'
 import { fail, note } from '../output.ts'
 import { Progress } from '../records/progress.ts'
 import { storeOptions, withStore } from '../store.ts'
+import { refuseOptions } from '../unused-options.ts'
 import { znodeOptions } from '../znodes.ts'
 import { checkedBackup } from './backup/verify.ts'
 
@@ -48,6 +49,8 @@ export const restoreCommand = command({
     'chain. The cluster may have another number of chains, or of members, than the one that was copied.',
   ].join(' '),
   handler: async (args) => {
+    if (args.tree) refuseOptions(['outstanding'], 'is for keys, and --tree restores znodes')
+    else refuseOptions(['auth'], 'is for --tree')
     const outstandingMax = toWhole(args.outstanding, '--outstanding', 1)
     const { chains, head } = await checkedBackup(args.file)
     const { znodes = 0 } = head

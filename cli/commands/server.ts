@@ -6,6 +6,7 @@ import { clusterOption, coordinatorOption, logOption, splitList, transportOption
 import { runUntilSignal } from '../run.ts'
 import { secretOf, secretOption } from '../secret-option.ts'
 import { serverTlsOptions, tlsFilesOf } from '../tls-options.ts'
+import { refuseOptions } from '../unused-options.ts'
 
 export const serverCommand = command({
   command: 'server',
@@ -52,6 +53,8 @@ export const serverCommand = command({
     '$0 server --id n1 --data ./n1 --transport nats://127.0.0.1:4222': 'over a NATS broker',
   },
   handler: async (args) => {
+    if (args['redis-port'] === undefined)
+      refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseOpenBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) =>
       (await import('../../runtime/server/server-process.ts')).startServerProcess({

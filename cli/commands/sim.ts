@@ -8,6 +8,7 @@ import { command } from '../command.ts'
 import { wholeWithin } from '../numbers.ts'
 import { flag, number, numberOr, text } from '../option-kinds.ts'
 import type { SimChoice } from '../sim/one.ts'
+import { refuseOptions } from '../unused-options.ts'
 
 const options = {
   seed: number('Run this seed alone'),
@@ -66,12 +67,9 @@ export const simCommand = command({
 function toChoice(argv: SimArguments): SimChoice {
   if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
-  for (const [name, given] of [
-    ['--trace', argv.trace],
-    ['--shrink', argv.shrink],
-    ['--plan', argv.plan !== undefined],
-  ] as const)
-    if (given && argv.seed === undefined) throw new UsageError(`${name} is for one run: name its --seed`)
+  if (argv.seed === undefined) refuseOptions(['trace', 'shrink', 'plan'], 'is for one run: name its --seed')
+  else refuseOptions(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
+  if (argv.plan !== undefined) refuseOptions(['faults'], 'does nothing beside --plan, which names the faults')
   return {
     options: {
       ...(argv.clients === undefined ? {} : { clients: wholeWithin(argv.clients, '--clients', 1, 64) }),

@@ -119,18 +119,17 @@ describe('or it is refused and left untouched', () => {
 test('the backup of every release is restored', () =>
   withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {
     const [client, tree] = [await connect(), coordinator()]
-    const [servers, ensemble] = [cluster.clientServers.join(','), cluster.coordinatorAddresses.join(',')]
+    const env = {
+      CATENARY_SERVERS: cluster.clientServers.join(','),
+      CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(','),
+    }
     for (const release of RELEASES) {
       const { directory, contents } = unpack(release)
-      const restore = [
-        'restore',
-        join(directory, 'all.backup'),
-        '--servers',
-        servers,
-        '--coordinator',
-        ensemble,
-      ]
-      for (const ended of await Promise.all([catenary(restore), catenary([...restore, '--tree'])]))
+      const restore = ['restore', join(directory, 'all.backup')]
+      for (const ended of await Promise.all([
+        catenary(restore, { env }),
+        catenary([...restore, '--tree'], { env }),
+      ]))
         expect(ended.status, ended.stderr).toBe(0)
       expect(await contentsOf(cluster), release).toEqual(contents)
       for await (const { keyBytes } of client.scan()) await client.delete(keyBytes)

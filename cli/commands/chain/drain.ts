@@ -11,6 +11,7 @@ import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
 import { flag, flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
+import { refuseOptions } from '../../unused-options.ts'
 import { waitFor } from '../../wait-for.ts'
 import { writeOrder } from '../../write-order.ts'
 import { unlessAbsent } from '../../znodes.ts'
@@ -36,6 +37,7 @@ export const drainCommand = command({
   ].join(' '),
   handler: async (args) => {
     const { server, undo, force, wait } = args
+    if (undo) refuseOptions(['force', 'wait'], 'does nothing beside --undo')
     await withEnsemble({ ...args, endless: wait && !undo }, async (client) => {
       if (undo) {
         const was = await removeMarker(client, server)

@@ -15,6 +15,7 @@ import { say, sayJson, table } from '../../output.ts'
 import { hearServers, hearUnled, newestOf } from '../../recover/from-servers.ts'
 import { reviseTree } from '../../recover/kept-tree.ts'
 import { jsonOption } from '../../store.ts'
+import { refuseOptions } from '../../unused-options.ts'
 
 const options = {
   'from-servers': {
@@ -98,6 +99,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   const { id, data: dataPath, 'from-servers': servers } = args
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
+  refuseOptions(['overwrite'], 'does nothing beside --force-new-cluster')
   // Read secrets and keys with our own rights: the account of the coordinator may not be allowed to.
   let restoreRights = actAsOwnerOf(dataPath)
   const founded = await foundNewEnsemble({

@@ -19,6 +19,7 @@ import {
 import { runUntilSignal } from '../../run.ts'
 import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../../secret-option.ts'
 import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
+import { refuseOptions } from '../../unused-options.ts'
 
 const options = {
   id: required('Name of this member; ends in its number, for example coordinator-1'),
@@ -84,6 +85,11 @@ export const runCoordinatorCommand = command({
       'with ZooKeeper’s tick, a monitor’s words, and any number of clients of one address',
   },
   handler: async (args) => {
+    if (!args.manager)
+      refuseOptions(
+        Object.keys(clusterShapeOptions),
+        'is for the manager, and does nothing beside --no-manager',
+      )
     const members = parseMembers(args.members, '--members')
     const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
     await refuseOpenBind(args, host, '--members: the host of this one,')
