@@ -56,6 +56,7 @@ const LONGER = [
     'nats-brokers',
     'users-restored',
     'write-order',
+    'idle-client',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []

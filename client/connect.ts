@@ -130,8 +130,9 @@ function dialler(options: ConnectOptions): OpenTransport {
   const proof = proofOf(options)
   if (tls !== undefined && transport !== 'tcp')
     throw badArgument('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
-  return (events) =>
-    openClientTransport({ transport, self, cluster, events, ...proof, ...(tls !== undefined && { tls }) })
+  const security = { ...proof, ...(tls !== undefined && { tls }) }
+  // An idle client keeps a link for its map. That must not keep a program from exiting.
+  return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
 }
 
 /** Connects over a transport of the caller's making. */

@@ -31,6 +31,8 @@ export interface Waiter {
 
 /** One timer serves all timeouts, so each may be late by this much. */
 const TICK_MS = 20
+/** An idle client looks this often whether it should ask for a map. */
+const SLOW_TICK_MS = 700
 
 /**
  * Runs the client's core: carries its messages over a transport, gives it the time, and settles promises.
@@ -47,7 +49,9 @@ export class Engine implements ClientOutbox {
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
   #isSendPlanned = false
+  /** Runs while anything is outstanding, and keeps the process alive for so long. */
   #ticker: Timer | null = null
+  #slowTicker: Timer | null = null
   readonly #sleep: SleepWatch | null
   /** Peers for which the transport did not take a message. */
   #refused: string[] = []
@@ -85,6 +89,10 @@ export class Engine implements ClientOutbox {
   start(transport: Transport, timeoutMs: number): Promise<boolean> {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
+    this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () =>
+      step(this.#state, { type: 'slow-tick', nowMs: this.#now() }, this),
+    )
+    this.#slowTicker.unref?.()
     return new Promise((ready, refused) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, ready, refused }
       step(this.#state, { type: 'start', nowMs: this.#now() }, this)
@@ -153,6 +161,7 @@ export class Engine implements ClientOutbox {
   async close(): Promise<void> {
     this.#batches.clear()
     step(this.#state, { type: 'close', nowMs: this.#now() }, this)
+    this.#slowTicker?.cancel()
     this.#ticker?.cancel()
     this.#ticker = null
     this.#endTurn()

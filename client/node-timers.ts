@@ -5,11 +5,11 @@ export const nodeTimers: Timers = {
   nowMs: () => performance.now(),
   after(ms: number, run: () => void): Timer {
     const timer = setTimeout(run, ms)
-    return { cancel: () => clearTimeout(timer) }
+    return { cancel: () => clearTimeout(timer), unref: () => timer.unref() }
   },
   every(ms: number, run: () => void): Timer {
     const timer = setInterval(run, ms)
-    return { cancel: () => clearInterval(timer) }
+    return { cancel: () => clearInterval(timer), unref: () => timer.unref() }
   },
 }
 

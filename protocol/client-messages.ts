@@ -74,6 +74,7 @@ export type ServerMessage =
       readonly failure: Failure
       readonly map: ClusterMap | null
     }
+  /** A server also sends it by itself, with `call` 0, when it hears of a new server or address. */
   | { readonly type: 'map-reply'; readonly call: number; readonly map: ClusterMap }
   | { readonly type: 'status-reply'; readonly call: number; readonly json: string }
   /** A write waits for the delegation that came with the reply to `call`. The client answers `returned`. */

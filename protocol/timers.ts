@@ -4,6 +4,8 @@ export const DRIFT_BOUND = 0.1
 /** Cancels a timer. It may be called more than once. */
 export interface Timer {
   cancel(): void
+  /** Lets the process exit although this timer is set. Absent: timers keep no process alive here. */
+  unref?(): void
 }
 
 /**

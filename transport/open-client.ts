@@ -18,6 +18,8 @@ export interface OpenTransportOptions {
   readonly credentials?: Credentials
   /** TLS for tcp connections. Over nats, the broker's URL says it. Default: none. */
   readonly tls?: TlsSource
+  /** True: the process may exit while tcp connections are open. Default: false. */
+  readonly unref?: boolean
 }
 
 /**

@@ -29,6 +29,8 @@ export interface TcpOptions {
   readonly credentials?: Credentials
   /** TLS for the connections that this node dials. Default: none. */
   readonly tls?: TlsSource
+  /** True: the process may exit while connections that this node has dialled are open. Default: false. */
+  readonly unref?: boolean
 }
 
 /** The options and helpers that all links of one node share. */
@@ -194,6 +196,7 @@ class TcpLink {
       this.#timer = null
       this.#dial()
     }, delayMs)
+    if (this.#dialler.unref) this.#timer.unref()
   }
 
   #dial(): void {
@@ -203,6 +206,7 @@ class TcpLink {
     const own: Hello = { from: self, to, cluster, listens, auth: prover === null ? 'none' : 'scram' }
     const remote = addressText(this.address)
     const socket = dialSocket(this.address, tls)
+    if (this.#dialler.unref) socket.unref()
     socket.once('error', (error) => {
       if (isTlsRefusal(error)) events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`)
     })

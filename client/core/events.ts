@@ -77,6 +77,8 @@ export type ClientEvent =
   | { readonly type: 'down'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
   /** Time has passed. It must come every few milliseconds while anything is outstanding. */
   | { readonly type: 'tick'; readonly nowMs: Millis }
+  /** Comes about once a second, also while nothing is outstanding, so that the map stays fresh. */
+  | { readonly type: 'slow-tick'; readonly nowMs: Millis }
   /** The clock has stood still for an unknown time, because the machine slept. */
   | { readonly type: 'slept'; readonly nowMs: Millis }
   /** Fails everything that is outstanding. */

@@ -1,6 +1,6 @@
 /**
  * Keeps the cluster map fresh: every redirect brings one, and the client asks when that is not enough, and
- * now and then.
+ * now and then. The server that was asked last sends its map again when a server is added.
  */
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -13,31 +13,57 @@ export function wantMap(state: ClientState, out: ClientOutbox): void {
   askForMap(state, out)
 }
 
+/**
+ * A dial fails within this time. An idle client waits for that before it asks the next server: dials that
+ * overlap would keep its process from exiting.
+ */
+const IDLE_TRY_MS = 3_000
+
+/** Keeps the map of an idle client fresh, and keeps a link to a server that will tell of new ones. */
+export function renewMap(state: ClientState, out: ClientOutbox): void {
+  const { refresh, nowMs, limits } = state
+  if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_TRY_MS)) return
+  // Nobody answers, or nobody accepts our password. That is no reason to ask every second for ever.
+  const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
+  if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
+  if (state.mapFrom === null || nowMs - state.mapAtMs > limits.mapAgeMaxMs) state.mapWanted = true
+  askForMap(state, out)
+}
+
 export function askForMap(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
-  if (refresh !== null && nowMs < refresh.giveUpAtMs) return
-  if (refresh !== null) state.health.suspect(refresh.peer)
-  state.refresh = null
+  if (refresh !== null && nowMs < refresh.sentAtMs + limits.tryTimeoutMs) return
+  giveUpRefresh(state)
   if (!state.mapWanted || nowMs < state.mapNotBeforeMs) return
   const peer = choosePeer(state)
   if (peer === null) return
   const call = state.nextCall++
-  state.refresh = { call, peer, giveUpAtMs: nowMs + limits.tryTimeoutMs }
+  state.refresh = { call, peer, sentAtMs: nowMs }
   out.send(peer, { type: 'map-request', call })
 }
 
-/** Chooses the next server to ask: first those that seem well, then the ones named at the start. */
+function giveUpRefresh(state: ClientState): void {
+  if (state.refresh === null) return
+  state.health.suspect(state.refresh.peer)
+  state.mapFailures++
+  state.refresh = null
+}
+
+/**
+ * Chooses the next server to ask: first those that seem well, then also the ones named at the start. Such a
+ * name may stand for a new server by now.
+ */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
   const well = routing.servers.filter((server) => !health.isSuspect(server))
-  const peers = well.length > 0 ? well : [...routing.servers, ...bootstrap]
+  const isHopeful = well.length > 0 && state.mapFailures < routing.servers.length
+  const peers = isHopeful ? well : [...routing.servers, ...bootstrap]
   return peers[state.mapTurn++ % peers.length] ?? null
 }
 
 /** Asks the next server, because the last one cannot answer. */
 export function mapRequestLost(state: ClientState, out: ClientOutbox): void {
-  if (state.refresh !== null) state.health.suspect(state.refresh.peer)
-  state.refresh = null
+  giveUpRefresh(state)
   // Do not ask a thousand times a second while no server of the cluster listens.
   state.mapNotBeforeMs = Math.max(state.mapNotBeforeMs, state.nowMs + state.limits.mapPauseMs / 2)
   askForMap(state, out)
@@ -55,6 +81,9 @@ export function mapArrived(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
   state.refresh = null
   state.mapAtMs = nowMs
+  state.mapFailures = 0
+  // The link to a peer that is only known by its address is closed below.
+  state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may know no chain yet.
   state.mapWanted = !state.routing.known

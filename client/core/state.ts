@@ -65,7 +65,7 @@ export interface Request {
 interface Refresh {
   readonly call: number
   readonly peer: string
-  readonly giveUpAtMs: number
+  readonly sentAtMs: number
 }
 
 export interface ClientState {
@@ -102,6 +102,10 @@ export interface ClientState {
   mapWanted: boolean
   mapNotBeforeMs: number
   mapAtMs: number
+  /** The server that gave the last map, and so will tell of new servers. Null: there is no link to one. */
+  mapFrom: string | null
+  /** Requests for a map that have failed in a row. */
+  mapFailures: number
   mapTurn: number
   closed: boolean
 }
@@ -146,6 +150,8 @@ export function createClientState(options: ClientOptions): ClientState {
     mapWanted: false,
     mapNotBeforeMs: 0,
     mapAtMs: 0,
+    mapFrom: null,
+    mapFailures: 0,
     // Clients that start together must not all ask the same server.
     mapTurn: Math.floor(rng.next() * bootstrap.length),
     closed: false,

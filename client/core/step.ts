@@ -17,7 +17,7 @@ import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './
 import { describe } from './describe.ts'
 import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
 import { lanesOf } from './lanes.ts'
-import { adoptMap, askForMap, mapArrived, mapRequestLost, wantMap } from './map-refresh.ts'
+import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
 import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
 import {
@@ -53,6 +53,9 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
       break
     case 'tick':
       onTick(state, out)
+      break
+    case 'slow-tick':
+      renewMap(state, out)
       break
     case 'slept':
       state.sleptAtMs = event.nowMs
@@ -309,6 +312,7 @@ function onTryLost(
 
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
   state.health.suspect(peer)
+  if (state.mapFrom === peer) state.mapFrom = null
   if (state.refresh?.peer === peer) mapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue

@@ -14,6 +14,7 @@ import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { DoorTimes, kindOfRead, kindOfWrite } from './door-times.ts'
+import { MapHolders } from './map-holders.ts'
 import type { Outgoing } from './outgoing.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 import type { HostedReplica } from './replica-host.ts'
@@ -55,6 +56,7 @@ const MAY_HEAR = () => null
 
 export class ClientDoor {
   readonly times = new DoorTimes()
+  readonly mapHolders: MapHolders
   readonly #pending = new PendingCalls()
   /** Clients that have been sent the map in this turn. */
   readonly #redirected = new Set<string>()
@@ -77,6 +79,7 @@ export class ClientDoor {
     beginDelegating: () => boolean
     slowHolders: SlowHolders
   }) {
+    this.mapHolders = new MapHolders(options.view, options.outgoing)
     this.#view = options.view
     this.#replicas = options.replicas
     this.#outgoing = options.outgoing
@@ -131,7 +134,7 @@ export class ClientDoor {
         return
       }
       case 'map-request':
-        return this.#outgoing.toClient(client, { type: 'map-reply', call, map: this.#view.map })
+        return this.mapHolders.answer(client, call)
       case 'status-request':
         return this.#outgoing.toClient(client, {
           type: 'status-reply',
@@ -257,6 +260,7 @@ export class ClientDoor {
   /** Forgets a client whose connection is gone. Its requests may still take effect. */
   onClientDown(client: string): void {
     this.#pending.forgetClient(client)
+    this.mapHolders.forget(client)
     this.#outgoing.forgetClient(client)
   }
 }

@@ -327,6 +327,7 @@ export class DataServer {
     this.#log.writeHints()
     for (const { store } of this.#replicas.values()) store.catchUp()
     this.#fanOut.tick()
+    if (this.#door.mapHolders.tick()) this.#turn.schedule()
     this.#replicas.confirmDurable(this.#log) // also what was held back for a store that did not keep up
     this.#replicas.stepAll({ type: 'tick' })
     this.#reconfigurations.tick(this.clock.nowMs())
@@ -384,6 +385,7 @@ export class DataServer {
 
   learnServer(registration: ServerRegistration): void {
     if (!this.view.learnServer(registration) || registration.server === this.id) return
+    this.#door.mapHolders.onAddressesChanged()
     this.#outgoing.carrier.setAddress(registration.server, {
       host: registration.host,
       port: registration.port,

@@ -263,6 +263,32 @@ describe('the map', () => {
         .sort(),
     ).toEqual(['map-request', 'read'])
   })
+
+  /** Lets a second pass without any operation. @returns whom the client asks for a map. */
+  function idle(driver: Driver, answering: readonly string[]): string[] {
+    driver.nowMs += 1_000
+    driver.step({ type: 'slow-tick' })
+    return driver.take().map(({ to, message }) => {
+      if (answering.includes(to)) driver.reply(to, { type: 'map-reply', call: message.call, map })
+      return to
+    })
+  }
+
+  test('an idle client links to a server, asks every ten seconds, and at once when the link breaks', () => {
+    const driver = Driver.knowing(map)
+    const all = ['n1', 'n2', 'n3']
+    expect(Array.from({ length: 12 }, () => idle(driver, all)).flat()).toEqual(['n2', 'n3'])
+    driver.down('n2')
+    expect(idle(driver, all)).toEqual([])
+    driver.down('n3')
+    expect(idle(driver, all)).toEqual(['n1'])
+  })
+
+  test('if all servers are silent, an idle client asks one at a time, and then the addresses of its start', () => {
+    const driver = Driver.knowing(map)
+    const asked = Array.from({ length: 18 }, () => idle(driver, [])).flat()
+    expect(asked).toEqual(['n2', 'n1', 'n3', '@b', 'n1', 'n2'])
+  })
 })
 
 describe('status', () => {

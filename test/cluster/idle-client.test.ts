@@ -1,0 +1,62 @@
+/** A native client that does nothing for a while. */
+import { execFile } from 'node:child_process'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+import {
+  builtEntry,
+  membersOf,
+  STORY_TIMEOUT_MS,
+  type TestCluster,
+  until,
+  withCluster,
+} from '../support/cluster.ts'
+import { startNatsServer } from '../support/nats-server.ts'
+import { Operator } from '../support/runbook.ts'
+
+const OPTIONS = { servers: 2, replication: 1, coordinators: 1, sessionTimeoutMs: 4_000 }
+
+async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<void> {
+  const [old = ''] = await membersOf(cluster)
+  const spare = cluster.process(old === 'n1' ? 'n2' : 'n1')
+  // After its restart, the old server knows nothing of the spare.
+  await spare.stop()
+  await cluster.process(old).stop()
+  cluster.process(old).start()
+  await cluster.untilWhole()
+  const client = await connect({ servers: [cluster.clientServers[old === 'n1' ? 0 : 1] ?? ''] })
+  await client.put('k', 'before')
+  expect((await client.status()).map(({ server }) => server)).toEqual([old])
+
+  spare.start()
+  await until('the spare runs', async () => ((await cluster.serverStatus(spare.name))?.leaseMs ?? 0) > 0)
+  await new Operator(cluster).type(`npx catenary chain drain ${old}`)
+  await cluster.process(old).stop()
+  expect((await client.get('k'))?.text()).toBe('before')
+}
+
+test('over tcp, it follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, () =>
+  withCluster(OPTIONS, replaceOnlyServer),
+)
+
+test('over NATS, it follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, async () => {
+  const nats = await startNatsServer()
+  try {
+    await withCluster({ transport: nats.url, ...OPTIONS }, replaceOnlyServer)
+  } finally {
+    await nats.dispose()
+  }
+})
+
+test('the link for its map does not keep a program from exiting', { timeout: STORY_TIMEOUT_MS }, () =>
+  withCluster({ ...OPTIONS, servers: 1 }, async ({ cluster }) => {
+    const program = `
+      const { connect } = await import(process.argv[1])
+      await connect({ servers: [process.argv[2]] })
+      setTimeout(() => console.log('done'), 2000)`
+    const client = join(dirname(builtEntry()), '..', 'client', 'index.js')
+    const args = ['--input-type=module', '--eval', program, client, cluster.address('n1')]
+    const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 })
+    expect(stdout).toBe('done\n')
+  }),
+)
