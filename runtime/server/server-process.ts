@@ -99,7 +99,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const makeHost = (await options.makeHosts?.(replication)) ?? null
   const incarnation = data.nextIncarnation()
   let membership: Membership | null = null
-  const programs = new ProgramHost(nodeRedisPorts)
+  const programs = new ProgramHost(nodeRedisPorts, faultLines(logger))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -258,6 +258,12 @@ async function openRedis(
     onProtocolError: closedLines(logger, 'redis: connection closed'),
     onBug: endWithBug,
   })
+}
+
+/** Logs the exceptions that have ended a request. A client can repeat its request, so lines are limited. */
+function faultLines(logger: Logger): (error: unknown) => void {
+  const log = closedLines(logger, 'redis: a request has failed because of a bug; please report it', 1)
+  return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
 }
 
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */

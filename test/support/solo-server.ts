@@ -124,7 +124,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const programs = new ProgramHost(nodeRedisPorts)
+  const programs = new ProgramHost(nodeRedisPorts, onBug)
   const server = new DataServer(
     {
       id: ID,

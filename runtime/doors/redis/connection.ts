@@ -179,6 +179,11 @@ export class Connection extends ClientState implements RedisSession {
     reply.protocol = this.protocol
     try {
       this.#loop(reply)
+    } catch (error) {
+      // The fault is in no command, so it is unknown which requests have been sent or answered.
+      reply.rewind(0)
+      this.kill()
+      this.door.host.errorFor(error)
     } finally {
       this.#working = false
       this.#flush(reply)
@@ -273,7 +278,7 @@ export class Connection extends ClientState implements RedisSession {
       this.#answer = null
       this.#task = false
       reply.protocol = this.protocol
-      answer(reply)
+      this.door.answer(reply, () => answer(reply))
     }
     return !this.#task && this.pipeline.advance(reply)
   }
@@ -348,7 +353,7 @@ export class Connection extends ClientState implements RedisSession {
       command.now?.(this, args, reply)
     } catch (error) {
       reply.rewind(begun)
-      throw error
+      throw this.door.host.errorFor(error)
     }
     return true
   }
@@ -359,10 +364,11 @@ export class Connection extends ClientState implements RedisSession {
       this.#answer = answer
       this.queue.wake()
     }
-    task.then(end, (error: unknown) => {
-      if (error instanceof ReplyError) end((reply) => this.door.refuse(reply, error.message))
-      else this.door.onBug(error)
-    })
+    const fail = (error: unknown) => {
+      const { message } = this.door.host.errorFor(error)
+      end((reply) => this.door.refuse(reply, message))
+    }
+    task.then(end, fail).catch(this.door.onBug)
   }
 
   #flush(reply: ReplyWriter): void {

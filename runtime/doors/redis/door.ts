@@ -55,7 +55,7 @@ export interface DoorOptions {
   /** Version of Catenary. */
   readonly version: string
   readonly onProtocolError: (remote: string, reason: string) => void
-  /** Called with an error that is a bug of ours. */
+  /** Called with a violated invariant or an error of the store. The server must not go on. */
   readonly onBug: (error: unknown) => void
 }
 
@@ -228,9 +228,9 @@ export class Door implements ConnectionDoor {
     try {
       write()
     } catch (error) {
-      if (!(error instanceof ReplyError) || error instanceof ReplyTooLong) throw error
+      if (error instanceof ReplyTooLong) throw error
       reply.rewind(begun)
-      this.refuse(reply, error.message)
+      this.refuse(reply, this.host.errorFor(error).message)
     }
   }
 

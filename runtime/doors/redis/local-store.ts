@@ -13,6 +13,7 @@ import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { Scheduler } from '../../server/scheduler.ts'
+import { inStore } from './faults.ts'
 import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
 import { LocalLane } from './write-lane.ts'
 
@@ -40,16 +41,16 @@ export class LocalStore implements RedisStore {
   }
 
   startTurn(): void {
-    this.#server.tellTime()
+    inStore(() => this.#server.tellTime())
   }
 
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void {
-    this.#server.local.read(chain, command, done)
+    inStore(() => this.#server.local.read(chain, command, done))
   }
 
   /** @returns whether the write has its position in the log. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): boolean {
-    return this.#server.local.write(chain, command, done)
+    return inStore(() => this.#server.local.write(chain, command, done))
   }
 
   openLane(): WriteLane {
@@ -60,11 +61,11 @@ export class LocalStore implements RedisStore {
     const replica = this.#server.replica(chain)
     if (replica === null || this.view.isBetweenMaps) return null
     if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
-    return newestOf(replica, key)?.value.length ?? -1
+    return inStore(() => newestOf(replica, key))?.value.length ?? -1
   }
 
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    this.#server.local.changes(chain, command, done)
+    inStore(() => this.#server.local.changes(chain, command, done))
   }
 
   tellOthers(body: Uint8Array): void {

@@ -5,7 +5,13 @@
  * The requests take effect in their order, but share the chain's round trips: consecutive reads are one batch
  * and so see one snapshot, and consecutive writes are on their way together, with small reads between them.
  */
-import type { Failure, WriteResult } from '../../../protocol/commands.ts'
+import type {
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { type Command, isWrite, keysOf } from './command.ts'
@@ -249,7 +255,7 @@ export class Pipeline {
       writesOnWay.add(user, 1)
       return this.#lane.write(chain, command, (result) => {
         writesOnWay.add(user, -1)
-        this.#end(batch, outcomeOf(command, withoutDoubt(batch, result), session))
+        this.#onResult(batch, command, withoutDoubt(batch, result))
       })
     }
     const command = readOf(batch, session)
@@ -257,8 +263,21 @@ export class Pipeline {
       // A connection that was closed meanwhile must not hold memory.
       if (session.closed) return
       batch.held = heldReplies.begin()
-      this.#end(batch, outcomeOf(command, batch.held.values(result), session))
+      this.#onResult(batch, command, batch.held.values(result))
     })
+  }
+
+  /** Is called from inside a replica's step, which a fault of one connection must not break off. */
+  #onResult(
+    batch: Batch,
+    command: ReadCommand | WriteCommand,
+    result: ReadResult | WriteResult | Failure,
+  ): void {
+    try {
+      this.#end(batch, outcomeOf(command, result, this.#session))
+    } catch (error) {
+      this.#session.giveUp(this.#door.host.errorFor(error).message)
+    }
   }
 
   /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */

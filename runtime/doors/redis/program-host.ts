@@ -1,12 +1,34 @@
+import { isFatal } from './faults.ts'
 import type { RedisPorts } from './ports.ts'
+import { ReplyError } from './reply-error.ts'
 import { Scripts } from './scripts.ts'
 
 /** The state that the replicas and the Redis listener of one server process share to run programs. */
 export class ProgramHost {
   readonly ports: RedisPorts
   readonly scripts = new Scripts()
+  readonly #onFault: (error: unknown) => void
 
-  constructor(ports: RedisPorts) {
+  /** @param onFault - is told of each unexpected exception that has only ended a request. */
+  constructor(ports: RedisPorts, onFault: (error: unknown) => void = rethrow) {
     this.ports = ports
+    this.#onFault = onFault
   }
+
+  /**
+   * Turns what a command has thrown into the error for its caller.
+   *
+   * @throws the same exception if it is a violated invariant or comes from the store.
+   */
+  errorFor(thrown: unknown): ReplyError {
+    if (thrown instanceof ReplyError) return thrown
+    if (isFatal(thrown)) throw thrown
+    this.#onFault(thrown)
+    return new ReplyError('ERR the request has failed because of a fault in this server; see its log')
+  }
+}
+
+/** Tests and simulations must not miss a fault. */
+function rethrow(error: unknown): never {
+  throw error
 }

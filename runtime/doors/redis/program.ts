@@ -23,6 +23,8 @@ import {
 } from '../../../protocol/programs.ts'
 import { isWrite, keysOf, type Request } from './command.ts'
 import { areaOf, DATABASES } from './databases.ts'
+import { inStore } from './faults.ts'
+import { ScriptStarved } from './lua/time-budget.ts'
 import type { ProgramHost } from './program-host.ts'
 import { commandOf } from './registry.ts'
 import { ReplyError } from './reply-error.ts'
@@ -132,15 +134,22 @@ export const proceduresOf =
   (call, state) =>
     runProgram(call, state, host)
 
+/** Runs a program. Unless the store fails, what the program throws is its answer, and it changes nothing. */
 export function runProgram(call: Call, state: ProcedureState, host: ProgramHost): ProcedureOutcome {
   try {
     const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
-      if ((state.newest(key)?.version ?? null) !== version) return { writes: [], reply: CHANGED }
-    return runRequests(program, state, host)
+      if ((inStore(() => state.newest(key))?.version ?? null) !== version)
+        return { writes: [], reply: CHANGED }
+    try {
+      return runRequests(program, state, host)
+    } catch (error) {
+      if (!(error instanceof ScriptStarved)) throw error
+      return runRequests(program, state, host)
+    }
   } catch (error) {
-    if (!(error instanceof ReplyError || error instanceof CodecError)) throw error
-    const message = error instanceof CodecError ? `ERR no program: ${error.message}` : error.message
+    const message =
+      error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
     return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
   }
 }
@@ -164,7 +173,7 @@ function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<P
 
 /**
  * Refuses scripts in a program that every member of a quorum runs. The members would not agree: a script is
- * ended by the clock, its steps and its memory depend on what its interpreter has run before, and it can see
+ * ended by the clock, its memory depends on what its interpreter has run before, and it can see
  * addresses.
  *
  * @throws {ReplyError} one of the requests is a script.

@@ -81,6 +81,8 @@ export interface RedisSession extends ClientState {
   end(): void
   /** Closes the connection at once. */
   kill(): void
+  /** Closes the connection soon, and logs the reason. */
+  giveUp(reason: string): void
 }
 
 export interface DoorServices {

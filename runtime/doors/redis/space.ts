@@ -4,6 +4,7 @@ import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../
 import type { Expiry, Mutation, Versioned } from '../../../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
+import { inStore } from './faults.ts'
 import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
 import type { ProgramHost } from './program-host.ts'
@@ -185,9 +186,13 @@ export class Space {
   /** Reads whatever is stored under a key, also the root or a part of a collection. */
   item(key: Key): Versioned | null {
     const changed = this.#changed.get(key)
-    const item = changed === undefined ? this.#state.newest(key) : changed
+    const item = changed === undefined ? this.#stored(key) : changed
     this.spendOnItem(key.length + (item?.value.length ?? 0))
     return item
+  }
+
+  #stored(key: Key): Versioned | null {
+    return inStore(() => this.#state.newest(key))
   }
 
   /** Sets a plain value. @throws {ReplyError} the value would look like the root of a collection. */
@@ -273,7 +278,8 @@ export class Space {
       const changed = [...this.#changed.keys()].filter(
         (key) => key.startsWith(prefix) && (from === null || key > from),
       )
-      const stored = this.#state.newestFrom({ prefix, after: from, limit: limit + changed.length })
+      const page = { prefix, after: from, limit: limit + changed.length }
+      const stored = inStore(() => this.#state.newestFrom(page))
       this.spend(1 + this.#changed.size / CHANGED_PER_LOOKUP + COST_OF_WALKED * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (changed.length === 0) return stored
@@ -302,7 +308,7 @@ export class Space {
       if (now !== null) {
         const expiry = { type: 'set', atWallMs: now.expiresAtWallMs } as const
         mutations.push({ type: 'put', key, value: now.value, expiry })
-      } else if (this.#state.newest(key) !== null) mutations.push({ type: 'delete', key })
+      } else if (this.#stored(key) !== null) mutations.push({ type: 'delete', key })
     }
     return mutations
   }

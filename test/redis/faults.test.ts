@@ -1,0 +1,113 @@
+/** What a command or a script throws ends its request and nothing else, unless the store has thrown it. */
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import type { ProcedureState } from '../../chain/procedures.ts'
+import { asMillis, asSeq } from '../../protocol/ids.ts'
+import { InvariantViolation } from '../../protocol/invariants.ts'
+import { decodeAnswer } from '../../protocol/programs.ts'
+import { countingTimer, type ScriptTimer } from '../../runtime/doors/redis/lua/script-timer.ts'
+import { nodeRedisPorts } from '../../runtime/doors/redis/node-ports.ts'
+import { Program, runProgram } from '../../runtime/doors/redis/program.ts'
+import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
+import { COMMANDS, commandOf } from '../../runtime/doors/redis/registry.ts'
+import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import type { SessionCommand } from '../../runtime/doors/redis/session.ts'
+import { RedisWire } from '../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const FAULT = new RangeError('a fault for this test')
+const FAILED = 'because of a fault in this server'
+
+let solo: SoloServer
+let wire: RedisWire
+
+beforeAll(async () => {
+  solo = await startSoloServer()
+  wire = await RedisWire.open(solo.door.port)
+})
+afterEach(() => vi.restoreAllMocks())
+afterAll(async () => {
+  wire?.close()
+  await solo?.close()
+})
+
+function breakCommand(name: string, error: Error = FAULT): void {
+  const command = COMMANDS.get(name) as Required<SessionCommand>
+  for (const way of (['run', 'now', 'task'] as const).filter((way) => way in command))
+    vi.spyOn(command, way).mockImplementation(() => {
+      if (way === 'task') return Promise.reject(error)
+      throw error
+    })
+}
+
+const SCRIPT = "redis.call('set', KEYS[1], 'new') redis.pcall('strlen', KEYS[1]) return 1"
+
+test.each([
+  ['a write', 'append', [['APPEND', 'k', 'x']]],
+  ['a read', 'strlen', [['STRLEN', 'k']]],
+  ['a command of a script', 'strlen', [['EVAL', SCRIPT, '1', 'k']]],
+  ['a command of a transaction', 'append', [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']]],
+  ['a command of the listener', 'echo', [['ECHO', 'x']]],
+  ['a command that takes a while', 'watch', [['WATCH', 'k']]],
+])('an exception in %s is an error for its caller, and changes nothing', async (_, name, requests) => {
+  await wire.ask('SET', 'k', 'old')
+  const known = solo.bugs.length
+  breakCommand(name)
+  let reply = ''
+  for (const request of requests) reply = await wire.ask(...request)
+  expect(reply).toContain(FAILED)
+  expect(await wire.ask('GET', 'k')).toBe('$3\r\nold\r\n')
+  expect(solo.bugs.slice(known)).toEqual([FAULT])
+})
+
+test.each([
+  ['while a request is routed', () => vi.spyOn(solo.door, 'routeFor')],
+  ['after a commit', () => vi.spyOn(solo.door.channels, 'publish')],
+])('an exception %s closes that connection, and no other', async (_, spy) => {
+  const other = await RedisWire.open(solo.door.port)
+  const known = solo.bugs.length
+  spy().mockImplementationOnce(() => {
+    throw FAULT
+  })
+  expect(await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')).toBe('')
+  expect(await wire.ask('SET', 'k', 'old')).toBe('+OK\r\n')
+  expect(solo.bugs.slice(known)).toEqual([FAULT])
+})
+
+const EMPTY: ProcedureState = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+
+/** Runs requests as one program. @returns the number of its writes, and its error if it was refused. */
+function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {
+  const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
+  const given = requests.map((words) => Args.of(words)).map((args) => ({ command: commandOf(args), args }))
+  const program = new Program(given, { protocol: 2, principal: null, door: { host } })
+  const { writes, reply } = runProgram(program, state, host)
+  const answer = decodeAnswer(reply)
+  return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
+}
+
+test('an error of the store and a violated invariant still end the server, also from inside a script', () => {
+  const failing = () => {
+    throw new Error('the disk has failed')
+  }
+  expect(() => run([['EVAL', SCRIPT, '1', 'k']], { ...EMPTY, newest: failing })).toThrow(
+    'the disk has failed',
+  )
+  breakCommand('strlen', new InvariantViolation('EpochFence', 'for this test'))
+  expect(() => run([['EVAL', SCRIPT, '1', 'k']])).toThrow(InvariantViolation)
+})
+
+test('the scripts of a transaction share their time, and leave no trace when it is up', () => {
+  const script = ['EVAL', "redis.call('incr', KEYS[1]) for i = 1, 100000 do end", '1', 'k']
+  expect(run([script, script])).toEqual({ writes: 1, error: null })
+  expect(run(Array(100).fill(script))).toEqual({ writes: 0, error: expect.stringContaining('was stopped') })
+})
+
+test('a script that the timer has interrupted on a busy machine gets a second run', () => {
+  const script = ['EVAL', "redis.call('append', KEYS[1], cjson.encode(('x'):rep(20000)))", '1', 'k']
+  const starving = (times: number): ScriptTimer => {
+    let left = times
+    return { ...countingTimer(), runFor: (_, work) => (left-- > 0 ? null : work()) }
+  }
+  expect(run([script], EMPTY, starving(1))).toEqual({ writes: 1, error: null })
+  expect(run([script], EMPTY, starving(2))).toEqual({ writes: 0, error: expect.stringContaining('stopped') })
+})
