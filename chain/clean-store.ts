@@ -34,6 +34,24 @@ export interface StoredItem extends Versioned {
   readonly key: Key
 }
 
+/** The keys that begin with `prefix` and are greater than `after` in byte order. */
+export interface ScanOptions {
+  readonly prefix: Key
+  readonly after: Key | null
+  /** Most items to return. */
+  readonly limit: number
+  /** The scan ends with the item that makes keys and values reach this size. Default: no bound. */
+  readonly bytesMax?: number
+  /** Whether every value is left empty, so that it is neither read nor counted. Default: false. */
+  readonly keysOnly?: boolean
+}
+
+/** A key and when it expires. Such pairs are ordered by time, and then by key. */
+export interface Due {
+  readonly key: Key
+  readonly at: Millis
+}
+
 /**
  * The facts that a store keeps about itself. They are written in the same transaction as the data that they
  * describe.
@@ -57,11 +75,8 @@ export interface StoreMeta {
  */
 export interface CleanStore {
   get(key: Key): Versioned | null
-  /**
-   * Returns keys that start with `prefix` and are greater than `after` in byte order: at most `limit`, and
-   * fewer once they have `bytesMax` bytes.
-   */
-  scan(options: { prefix: Key; after: Key | null; limit: number; bytesMax?: number }): StoredItem[]
+  /** Returns items in byte order. Its cost does not depend on how many other keys begin like them. */
+  scan(options: ScanOptions): StoredItem[]
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
    * older than the stored version of its key is skipped, so entries may be applied over a fuzzy snapshot.
@@ -76,8 +91,12 @@ export interface CleanStore {
   clear(): void
   setMeta(meta: Partial<StoreMeta>): void
   readonly meta: StoreMeta
-  /** Keys whose `expiresAtWallMs` is > 0 and <= `wallMs`, soonest first, at most `limit`. */
-  expired(wallMs: Millis, limit: number): Key[]
+  /**
+   * Returns the keys whose `expiresAtWallMs` is > 0 and <= `wallMs`, soonest first, at most `limit`.
+   *
+   * @param from - the first pair that may be returned. Default: the soonest one.
+   */
+  expired(wallMs: Millis, limit: number, from?: Due): Due[]
   session(session: SessionId): SessionRecord | null
   /**
    * Returns the results of a session. The head asks at every write, and must read them before the next entry.

@@ -1,6 +1,7 @@
 import { type Entry, resultBytes } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
+import { rewindExpiry } from './background-state.ts'
 import { recallFor } from './delegations.ts'
 import type { Outbox } from './events.ts'
 import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
@@ -58,6 +59,7 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
     const entry = log.commitNext()
     store.apply(entry)
     if (!head) continue
+    rewindExpiry(replica.background, entry)
     const waiters = replica.waiters.get(entry.seq)
     if (waiters === undefined) continue
     replica.waiters.delete(entry.seq)

@@ -3,6 +3,7 @@
  */
 import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
 import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
+import { newBackground } from './background-state.ts'
 import { abandonChanges } from './changes.ts'
 import { recommit } from './commit.ts'
 import { recallAll } from './delegations.ts'
@@ -58,6 +59,8 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   if (!wasHead) replica.sessionHeard.clear()
   forgetQuestion(replica)
   replica.slots.question = null
+  replica.verdicts.askAnew()
+  replica.background = newBackground() // other keys may be its own now
   const early = takeEarly(replica)
   releaseParked(replica, out)
   placeLinks(replica, out)
@@ -239,7 +242,8 @@ export function replicaStatus(replica: Replica) {
     receivingSnapshot: replica.incoming !== null,
     delegations: replica.delegations.count,
     delegationWaitMs: Math.round(replica.delegations.waitedMs),
-    waitingReads: replica.waitingReads.length + (replica.question?.reads.length ?? 0),
+    waitingReads:
+      replica.waitingReads.length + (replica.question?.reads.length ?? 0) + replica.verdicts.count,
     suspects: replica.suspects,
     /** The entry that it cannot read, its sender, and the reason. */
     unread: replica.unread === null ? null : { seq: replica.unread.seq, text: unreadText(replica) },

@@ -10,6 +10,8 @@ interface Held {
   awaitedBy: Seq
   /** When it ends if an entry waits for it. Otherwise it ends with all others of the client. */
   endsAt: Millis
+  /** When its key expires, on the same clock. Nothing prolongs it beyond that. */
+  readonly keyEndsAt: Millis
 }
 
 interface Client {
@@ -59,9 +61,16 @@ export class Delegations {
    * Adds a delegation in place of an older one of the same key and client. All delegations of this client now
    * last until `untilMs`, except those that entries wait for.
    *
+   * @param keyUntilMs - when the key expires. Default: never.
    * @returns how many delegations the client was asked to return.
    */
-  add(key: Key, { client, call }: Holder, nowMs: Millis, untilMs: Millis): number {
+  add(
+    key: Key,
+    { client, call }: Holder,
+    nowMs: Millis,
+    untilMs: Millis,
+    keyUntilMs = asMillis(Infinity),
+  ): number {
     const old = this.#byKey.get(key)?.get(client)
     if (old !== undefined) this.#remove(old, nowMs)
     const owner = this.#clients.get(client) ?? { untilMs, recalls: 0, keys: new Set() }
@@ -69,7 +78,10 @@ export class Delegations {
     this.#clients.set(client, owner)
     owner.keys.add(key)
     const holders = this.#byKey.get(key) ?? new Map<string, Held>()
-    this.#byKey.set(key, holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs }))
+    // The client may still go by the older one, even if the wall clock has been set forward since.
+    const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
+    holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
+    this.#byKey.set(key, holders)
     this.#count++
     return owner.recalls
   }
@@ -77,13 +89,16 @@ export class Delegations {
   /** Lets the new entry at `seq` wait for the clients that have `key`. @returns those to ask. */
   waitFor(key: Key, seq: Seq, nowMs: Millis): readonly Holder[] {
     if (seq < this.#newestWaiting) this.#replaceFrom(seq)
+    for (const held of this.#byKey.get(key)?.values() ?? [])
+      if (held.keyEndsAt <= nowMs) this.#remove(held, nowMs)
     const asked = [...(this.#byKey.get(key)?.values() ?? [])].filter(({ awaitedBy }) => awaitedBy === NO_SEQ)
     if (asked.length === 0) return asked
     if (this.#awaited.size === 0) this.#waitingSince = nowMs
     this.#newestWaiting = seq
     for (const delegation of asked) {
       delegation.awaitedBy = seq
-      delegation.endsAt = this.#clients.get(delegation.client)?.untilMs ?? nowMs
+      const untilMs = this.#clients.get(delegation.client)?.untilMs ?? nowMs
+      delegation.endsAt = asMillis(Math.min(untilMs, delegation.keyEndsAt))
       this.#awaited.add(delegation)
       this.#countRecall(delegation.client)
     }

@@ -7,7 +7,7 @@
  * only what is durable at every member. So no write commits while a client still answers with the value
  * before it, and the members of the chain need no message for that.
  */
-import type { Delegation, ReadCommand } from '../protocol/commands.ts'
+import type { Delegation, ReadCommand, Versioned } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
 import { asMillis } from '../protocol/ids.ts'
 import type { Holder, Outbox } from './events.ts'
@@ -22,11 +22,17 @@ const SHORTEST_MS = 50
  * Delegates a key whose read this replica is about to answer by itself. The caller has checked that it may.
  *
  * A delegation never outlasts the lease of this replica. So whoever may drop the replica after its death has
- * also waited for its delegations.
+ * also waited for its delegations. It does not outlast its key either, by the clock of this replica.
  *
+ * @param found - the version that the read returns.
  * @returns null if there is no delegation.
  */
-export function delegate(replica: Replica, command: ReadCommand, holder: Holder): Delegation | null {
+export function delegate(
+  replica: Replica,
+  command: ReadCommand,
+  holder: Holder,
+  found: Versioned | null,
+): Delegation | null {
   const [key] = command.type === 'get' && command.keys.length === 1 ? command.keys : []
   if (key === undefined) return null
   const { delegations, limits, log, nowMs, leaseUntil } = replica
@@ -34,8 +40,11 @@ export function delegate(replica: Replica, command: ReadCommand, holder: Holder)
   if (log.isDirty(key) || log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
   if (touchesGiven(replica, command)) return null // its next write would be another chain's
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
-  if (ms < SHORTEST_MS) return null
-  return { ms, recalls: delegations.add(key, holder, nowMs, asMillis(nowMs + ms)) }
+  const expires = found !== null && found.expiresAtWallMs !== 0
+  const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) : Infinity
+  if (Math.min(ms, keyMs) < SHORTEST_MS) return null
+  const recalls = delegations.add(key, holder, nowMs, asMillis(nowMs + ms), asMillis(nowMs + keyMs))
+  return expires ? { ms, recalls, keyMs } : { ms, recalls }
 }
 
 /** Asks for all delegations of keys that this new entry writes. */

@@ -63,6 +63,8 @@ export type ReplicaEvent =
       readonly options: ReadOptions
       /** The client that asks for a delegation of the only key. Absent: nobody does. */
       readonly holder?: Holder
+      /** Set once the head has given its verdict on this read: keys that expire later may be shown. */
+      readonly verdictAtWallMs?: Millis | undefined
     }
   /** A strong read that has waited may be answered from the clean store, as was found out in `epoch`. */
   | {
@@ -73,6 +75,7 @@ export type ReplicaEvent =
       readonly epoch: Epoch
       /** Whether the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
       readonly isConfirmed: boolean
+      readonly verdictAtWallMs?: Millis | undefined
     }
   /** A client has returned a delegation. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }

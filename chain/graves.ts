@@ -7,15 +7,11 @@ import { GRAVES, graveOf, isReserved, partsIn, rootOf } from '../protocol/collec
 import type { Versioned } from '../protocol/commands.ts'
 import type { Write } from '../protocol/entry.ts'
 import { asMillis, type Key } from '../protocol/ids.ts'
+import type { Budget } from './budget.ts'
 import type { CleanStore } from './clean-store.ts'
 
 const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
-/** Parts that are deleted in one go. */
-const PARTS_MAX = 8192
-/** A scan also reads the values of the parts, which must not fill the memory. */
-const PART_BYTES_MAX = 16 * 1024 * 1024
-const GRAVES_MAX = 1024
 
 /** Returns a grave for each collection whose root these writes delete or replace. */
 export function gravesFor(writes: readonly Write[], newest: (key: Key) => Versioned | null): Write[] {
@@ -30,24 +26,50 @@ export function gravesFor(writes: readonly Write[], newest: (key: Key) => Versio
   return graves
 }
 
-/**
- * Returns keys that may be deleted now, in this order: the parts of dead collections, and graves that are
- * empty then. The same store has the same ones at every replica.
- *
- * @param isDirty - whether a write of this key is on its way. It was deleted already.
- */
-export function deadKeys(store: CleanStore, isDirty: (key: Key) => boolean): Key[] {
-  const dead: Key[] = []
-  let bytesMax = PART_BYTES_MAX
-  for (const { key: grave } of store.scan({ prefix: GRAVES, after: null, limit: GRAVES_MAX })) {
-    const limit = PARTS_MAX - dead.length
-    if (limit <= 0 || bytesMax <= 0) break
-    const parts = store.scan({ prefix: partsIn(grave), after: null, limit, bytesMax })
-    for (const { key, value } of parts) bytesMax -= key.length + value.length
-    const [first = { key: grave }] = parts
-    if (isDirty(first.key)) continue
-    for (const { key } of parts) dead.push(key)
-    if (parts.length < limit && bytesMax > 0) dead.push(grave)
-  }
-  return dead
+/** The place where the search for dead parts goes on: in a grave after one of its parts, or after a grave. */
+export interface GraveCursor {
+  readonly grave: Key
+  /** Null: this grave is done. */
+  readonly part: Key | null
 }
+
+/**
+ * Returns keys that may be deleted now: the parts of dead collections, each followed by its grave. The same
+ * store has the same ones at every replica.
+ *
+ * @param options.from - `next` of the step before, whose keys must have been deleted. So no step walks
+ * through keys whose deletion has not reached the disk yet. Null: the first grave.
+ * @param options.isOwn - tells the graves of this chain from those of moves. Null: all are its own.
+ * @returns the keys, and where to go on; null: no grave follows.
+ */
+export function deadKeys(
+  store: CleanStore,
+  budget: Budget,
+  { from, isOwn }: { readonly from: GraveCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
+): { readonly keys: Key[]; readonly next: GraveCursor | null } {
+  const keys: Key[] = []
+  let next = from
+  while (!budget.isSpent) {
+    const grave = next?.part != null ? next.grave : graveAfter(store, next?.grave ?? null)
+    if (grave === null) return { keys, next: null }
+    const after = next?.part ?? null
+    next = { grave, part: null }
+    if (isOwn?.(grave) !== false) {
+      const parts = store.scan({ prefix: partsIn(grave), after, keysOnly: true, ...budget.scanBounds })
+      for (const { key } of parts) {
+        keys.push(key)
+        budget.spend(key.length)
+      }
+      if (budget.isSpent) return { keys, next: { grave, part: keys.at(-1) ?? null } }
+      keys.push(grave)
+    }
+    budget.spend(grave.length, GRAVE_ITEMS)
+  }
+  return { keys, next }
+}
+
+/** A grave takes two scans, which cost about as much as the deletion of this many parts. */
+const GRAVE_ITEMS = 2
+
+const graveAfter = (store: CleanStore, after: Key | null): Key | null =>
+  store.scan({ prefix: GRAVES, after, limit: 1 })[0]?.key ?? null

@@ -55,6 +55,10 @@ export interface ChainLimits {
    * Otherwise it goes as fast as it can.
    */
   readonly copyShare: number
+  /** Items that one step of background work handles, such as keys that it deletes (see `budget.ts`). */
+  readonly backgroundItemsMax: number
+  /** Bytes of keys and values that one such step reads or writes. */
+  readonly backgroundBytesMax: number
   /** Client sessions kept per chain. */
   readonly sessionsMax: number
   /**
@@ -99,6 +103,8 @@ export const CHAIN_LIMITS: ChainLimits = {
   snapshotPageBytes: 256 * 1024,
   snapshotPagesInFlight: 4,
   copyShare: 0.1,
+  backgroundItemsMax: 1024,
+  backgroundBytesMax: 512 * 1024,
   sessionsMax: 100_000,
   sessionResultsMax: 20_000,
   sessionResultBytesMax: 32 * 1024 * 1024,

@@ -1,13 +1,15 @@
 // The clean store as plain data, for the simulator, the teaching page and clusters without a disk. Its parts
-// (ordered keys, expiry heap, session table) also serve the overlay of the store on disk.
+// (ordered keys, expiry index, session table) also serve the overlay of the store on disk.
 import { OPERATORS } from '../protocol/access.ts'
 import { isReserved } from '../protocol/collections.ts'
 import type { Versioned } from '../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../protocol/entry.ts'
 import type { Key, Millis, Position, SessionId } from '../protocol/ids.ts'
-import { asMillis, asSessionId, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
+import { asKey, asMillis, asSessionId, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import type {
   CleanStore,
+  Due,
+  ScanOptions,
   SessionRecord,
   SessionResults,
   SessionUse,
@@ -15,6 +17,7 @@ import type {
   StoreMeta,
 } from './clean-store.ts'
 import { LiveSession } from './live-session.ts'
+import { SortedList } from './sorted-list.ts'
 
 /** The position before the first entry. */
 export const EMPTY_POSITION: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
@@ -28,11 +31,17 @@ export const EMPTY_META: StoreMeta = {
 
 const NEVER = asMillis(0)
 
+/** This pair comes before those of all keys that expire. */
+export const SOONEST: Due = { key: asKey(''), at: NEVER }
+
+/** A scan with `keysOnly` has this in place of each value. */
+export const NO_VALUE = new Uint8Array(0)
+
 /** Keeps a {@link CleanStore} in memory. Nothing survives the process. */
 export class MemoryStore implements CleanStore {
   readonly #items = new Map<Key, Versioned>()
   readonly #keys = new OrderedKeys()
-  readonly #expiries = new ExpiryHeap()
+  readonly #expiries = new ExpiryIndex()
   readonly #sessions = new SessionTable()
   #meta = EMPTY_META
   #partCount = 0
@@ -41,17 +50,18 @@ export class MemoryStore implements CleanStore {
     return this.#items.get(key) ?? null
   }
 
-  scan(options: { prefix: Key; after: Key | null; limit: number; bytesMax?: number }): StoredItem[] {
+  scan(options: ScanOptions): StoredItem[] {
     const found: StoredItem[] = []
     let bytes = 0
     if (options.limit <= 0) return found
-    for (const key of this.#keys.from(scanStart(options), (k) => this.#items.has(k))) {
+    for (const key of this.#keys.from(scanStart(options))) {
       if (!key.startsWith(options.prefix)) break
       if (key === options.after) continue
       const item = this.#items.get(key)
       if (item === undefined) continue
-      found.push({ key, ...item })
-      bytes += key.length + item.value.length
+      const value = options.keysOnly ? NO_VALUE : item.value
+      found.push({ key, value, version: item.version, expiresAtWallMs: item.expiresAtWallMs })
+      bytes += key.length + value.length
       if (found.length >= options.limit || bytes >= (options.bytesMax ?? Infinity)) break
     }
     return found
@@ -98,8 +108,8 @@ export class MemoryStore implements CleanStore {
     return this.#meta
   }
 
-  expired(wallMs: Millis, limit: number): Key[] {
-    return this.#expiries.until(wallMs, limit).map((due) => due.key)
+  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
+    return firstOf(this.#expiries.until(wallMs, from), limit)
   }
 
   session(session: SessionId): SessionRecord | null {
@@ -151,161 +161,72 @@ export function scanStart(options: { prefix: Key; after: Key | null }): Key {
   return options.after !== null && options.after > options.prefix ? options.after : options.prefix
 }
 
-/**
- * Keys in byte order, sorted only when somebody scans. New keys first come into a short list of their own.
- * So a scan after each write does not go through all keys, which it would need for putting them in order. A
- * deleted key may stay in the lists: the reader says which keys are live.
- */
+/** Keys in byte order. New keys are put in order only when somebody scans, so that a write costs little. */
 export class OrderedKeys {
-  #sorted: Key[] = []
-  /** Keys that have been added since `#sorted` was made, in order. */
-  #recent: Key[] = []
+  readonly #sorted = new SortedList<Key>((a, b) => a < b)
   readonly #added = new Set<Key>()
-  /** Number of keys that were added or deleted since `#sorted` was made. */
-  #changes = 0
 
+  /** Adds a key that is not there. */
   add(key: Key): void {
     this.#added.add(key)
-    this.#changes++
   }
 
   delete(key: Key): void {
-    this.#added.delete(key)
-    this.#changes++
+    if (!this.#added.delete(key)) this.#sorted.delete(key)
   }
 
   clear(): void {
-    this.#sorted = []
-    this.#recent = []
+    this.#sorted.clear()
     this.#added.clear()
-    this.#changes = 0
   }
 
-  /**
-   * Yields the live keys that are `start` or greater, ascending. No key may be added before the iteration
-   * ends.
-   */
-  *from(start: Key, isLive: (key: Key) => boolean): Generator<Key, void> {
-    this.#merge(isLive)
-    const [sorted, recent] = [this.#sorted, this.#recent]
-    let last: Key | null = null
-    for (let s = firstNotBelow(sorted, start), r = firstNotBelow(recent, start); ; ) {
-      const takeSorted = r >= recent.length || (s < sorted.length && at(sorted, s) <= at(recent, r))
-      const key = takeSorted ? sorted[s++] : recent[r++]
-      if (key === undefined) return
-      if (key !== last && isLive(key)) yield key
-      last = key
-    }
-  }
-
-  #merge(isLive: (key: Key) => boolean): void {
-    if (this.#added.size > 0) this.#recent = merged(this.#recent, [...this.#added].sort(), isLive)
+  /** Yields the keys that are `start` or greater, ascending. No key may be added or deleted meanwhile. */
+  from(start: Key): Generator<Key, void> {
+    for (const key of this.#added) this.#sorted.add(key)
     this.#added.clear()
-    // This keeps both costs low: that of the short list at each scan, and that of the long one now and then.
-    if (this.#changes <= 4 * Math.sqrt(this.#sorted.length)) return
-    this.#sorted = merged(this.#sorted, this.#recent, isLive)
-    this.#recent = []
-    this.#changes = 0
+    return this.#sorted.from(start)
   }
 }
 
-/** Merges two sorted lists, without dead keys and repetitions. */
-function merged(a: readonly Key[], b: readonly Key[], isLive: (key: Key) => boolean): Key[] {
-  const keys: Key[] = []
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
-    const takeA = j >= b.length || (i < a.length && at(a, i) <= at(b, j))
-    const key = takeA ? at(a, i++) : at(b, j++)
-    if (key !== keys.at(-1) && isLive(key)) keys.push(key)
-  }
-  return keys
-}
-
-/** A key and when it expires. */
-export interface Due {
-  readonly key: Key
-  readonly at: Millis
-}
-
-/**
- * Keys by time of expiry, in a binary heap. Outdated pairs are removed when they come to the top or outnumber
- * the others.
- */
-export class ExpiryHeap {
-  readonly #current = new Map<Key, Millis>()
-  #heap: Due[] = []
+/** Keys by time of expiry. */
+export class ExpiryIndex {
+  readonly #current = new Map<Key, Due>()
+  readonly #sorted = new SortedList(isSooner)
 
   /** Sets when `key` expires; 0: never. */
   set(key: Key, at: Millis): void {
-    if (at === 0) {
+    const old = this.#current.get(key)
+    if (at === (old?.at ?? NEVER)) return
+    if (old !== undefined) this.#sorted.delete(old)
+    if (at === NEVER) {
       this.#current.delete(key)
-    } else if (this.#current.get(key) !== at) {
-      this.#current.set(key, at)
-      this.#push({ key, at })
-      if (this.#heap.length > 2 * this.#current.size + 64) this.#rebuild()
+      return
     }
+    const due = { key, at }
+    this.#current.set(key, due)
+    this.#sorted.add(due)
   }
 
   clear(): void {
     this.#current.clear()
-    this.#heap = []
+    this.#sorted.clear()
   }
 
-  /**
-   * Returns the keys that are due at `wallMs` and not hidden, soonest first, then in byte order. Removes
-   * nothing.
-   */
-  until(wallMs: Millis, limit: number, isHidden: (key: Key) => boolean = () => false): Due[] {
-    const due: Due[] = []
-    const popped = new Set<Key>()
-    const keep: Due[] = []
-    while (due.length < limit && this.#heap[0] !== undefined && this.#heap[0].at <= wallMs) {
-      const next = this.#pop()
-      if (popped.has(next.key) || this.#current.get(next.key) !== next.at) continue
-      popped.add(next.key)
-      keep.push(next)
-      if (!isHidden(next.key)) due.push(next)
+  /** Yields the keys that are due at `wallMs`, in order, beginning at `from`. */
+  *until(wallMs: Millis, from: Due): Generator<Due, void> {
+    for (const due of this.#sorted.from(from)) {
+      if (due.at > wallMs) return
+      yield due
     }
-    for (const pair of keep) this.#push(pair)
-    return due
   }
+}
 
-  #rebuild(): void {
-    this.#heap = Array.from(this.#current, ([key, at]) => ({ key, at })).sort((a, b) =>
-      isSooner(a, b) ? -1 : 1,
-    )
-  }
-
-  #push(due: Due): void {
-    const heap = this.#heap
-    let index = heap.length
-    heap.push(due)
-    while (index > 0) {
-      const parent = (index - 1) >>> 1
-      const above = at(heap, parent)
-      if (!isSooner(due, above)) break
-      heap[index] = above
-      index = parent
-    }
-    heap[index] = due
-  }
-
-  #pop(): Due {
-    const heap = this.#heap
-    const top = at(heap, 0)
-    const last = heap.pop() ?? top
-    if (heap.length === 0) return top
-    let index = 0
-    for (;;) {
-      let child = 2 * index + 1
-      if (child >= heap.length) break
-      if (child + 1 < heap.length && isSooner(at(heap, child + 1), at(heap, child))) child++
-      if (!isSooner(at(heap, child), last)) break
-      heap[index] = at(heap, child)
-      index = child
-    }
-    heap[index] = last
-    return top
-  }
+/** Takes the first items, at most `limit`. */
+export function firstOf<Item>(items: Iterable<Item>, limit: number, isWanted = (_: Item) => true): Item[] {
+  const found: Item[] = []
+  if (limit <= 0) return found
+  for (const item of items) if (isWanted(item) && found.push(item) >= limit) break
+  return found
 }
 
 export const isSooner = (a: Due, b: Due) => a.at < b.at || (a.at === b.at && a.key < b.key)
@@ -317,7 +238,7 @@ export class SessionTable {
   readonly #sessions = new Map<SessionId, LiveSession>()
   readonly #used = new Map<string, { count: number; bytes: number }>()
   #bytes = 0
-  #ids: SessionId[] | null = []
+  readonly #ids = new SortedList<SessionId>((a, b) => a < b)
 
   get count(): number {
     return this.#sessions.size
@@ -341,15 +262,7 @@ export class SessionTable {
   }
 
   after(after: SessionId, limit: number): SessionRecord[] {
-    this.#ids ??= [...this.#sessions.keys()].sort((a, b) => a - b)
-    const found: SessionRecord[] = []
-    for (let index = firstNotBelow(this.#ids, asSessionId(after + 1)); found.length < limit; index++) {
-      const id = this.#ids[index]
-      const record = id === undefined ? null : this.copy(id)
-      if (record === null) break
-      found.push(record)
-    }
-    return found
+    return firstOf(this.#ids.from(asSessionId(after + 1)), limit).flatMap((id) => this.copy(id) ?? [])
   }
 
   /** Takes the record unless the stored one is newer. */
@@ -390,7 +303,7 @@ export class SessionTable {
     this.#sessions.clear()
     this.#used.clear()
     this.#bytes = 0
-    this.#ids = []
+    this.#ids.clear()
   }
 
   /**
@@ -405,7 +318,7 @@ export class SessionTable {
 
   #set(live: LiveSession): void {
     const old = this.#sessions.get(live.session)
-    if (old === undefined) this.#ids = null
+    if (old === undefined) this.#ids.add(live.session)
     else this.#use(old.owner, -1, -old.weight)
     this.#sessions.set(live.session, live)
     this.#use(live.owner, 1, live.weight)
@@ -416,7 +329,7 @@ export class SessionTable {
     if (live === undefined) return
     this.#sessions.delete(session)
     this.#use(live.owner, -1, -live.weight)
-    this.#ids = null
+    this.#ids.delete(session)
   }
 
   #use(owner: string, sessions: number, bytes: number): void {
@@ -430,21 +343,4 @@ export class SessionTable {
     this.#bytes += bytes
     if (used.count === 0) this.#used.delete(owner)
   }
-}
-
-/** Index of the first element that is `least` or greater. */
-function firstNotBelow<T extends string | number>(sorted: readonly T[], least: T): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (at(sorted, middle) < least) low = middle + 1
-    else high = middle
-  }
-  return low
-}
-
-/** An element that is known to be there. */
-function at<T>(array: readonly T[], index: number): T {
-  return array[index] as T
 }

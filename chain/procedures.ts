@@ -13,7 +13,10 @@ import { failure } from './refusals.ts'
 export interface ProcedureState {
   /** Returns the version of a key; null where it is absent, deleted or expired. */
   newest(key: Key): Versioned | null
-  /** Returns what begins with `prefix` and is greater than `after`, in byte order, at most `limit` items. */
+  /**
+   * Returns what begins with `prefix` and is greater than `after`, in byte order, at most `limit` items.
+   * It is meant for the parts of collections, which have no expiry of their own.
+   */
   newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[]
   /** The version of what the procedure writes. No other procedure has the same. */
   readonly seq: Seq
@@ -38,7 +41,11 @@ const NOTHING: ProcedureOutcome = { writes: [], reply: new Uint8Array(0) }
 /** Answers every procedure with an empty reply. A replica whose host knows none has this. */
 export const noProcedures = (): ProcedureOutcome => NOTHING
 
-/** Answers a read with the reply of a procedure, which runs on the clean store as it stands at `at`. */
+/**
+ * Answers a read with the reply of a procedure, which runs on the clean store as it stands at `at`.
+ *
+ * @param onExpiring - hears of each item with an expiry that the procedure has seen.
+ */
 export function answerCall(
   call: Call,
   on: {
@@ -48,10 +55,15 @@ export function answerCall(
     readonly limits: ChainLimits
   },
   at: Seq,
+  onExpiring?: (item: StoredItem) => void,
 ): ReadResult | Failure {
   const { store, wallMs, limits } = on
   const { writes, reply } = on.procedures(call, {
-    newest: (key) => store.get(key),
+    newest: (key) => {
+      const found = store.get(key)
+      if (found !== null && found.expiresAtWallMs !== 0) onExpiring?.({ key, ...found })
+      return found
+    },
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq: at,
     wallMs,

@@ -1,7 +1,8 @@
 /**
  * Apportioned queries (CRAQ §2.3, ARCHITECTURE §3.3, §6). If its keys are clean, a strong read is answered
  * here, under a lease. If a key is dirty, a replica other than the tail asks the tail what has committed.
- * Without a lease, a barrier travels the chain like a write.
+ * Without a lease, a barrier travels the chain like a write. If a key is past its time, the replica asks the
+ * head (`expiry-reads.ts`).
  *
  * Reads that arrive while a question is in flight share the next one. To join the one in flight would not be
  * linearizable, because its answer may be older than they are.
@@ -11,9 +12,11 @@ import { tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
 import type { Key, Seq, ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
+import type { StoredItem } from './clean-store.ts'
 import { learnCommit, recommit } from './commit.ts'
 import { delegate } from './delegations.ts'
 import type { ClearedRead, Holder, Outbox } from './events.ts'
+import { awaitsVerdict, expiringOf, pageUpToExpired } from './expiry-reads.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
@@ -61,20 +64,28 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
   if (at === null) return
   if (command.type === 'get') {
     const values = valuesOf(replica, command.keys, (key) => replica.store.get(key))
+    if (values !== null && awaitsVerdict(replica, read, expiringOf(command.keys, values))) return
     if (values === null) return out.reply(request, tooLarge(replica))
     const result = { type: 'values', values, committed: true, at } as const
-    const delegation = holder === undefined ? null : delegate(replica, command, holder)
+    const delegation = holder === undefined ? null : delegate(replica, command, holder, values[0] ?? null)
     return out.reply(request, delegation === null ? result : { delegation, ...result })
   }
-  if (command.type === 'call') return out.reply(request, answerCall(command, replica, at))
+  if (command.type === 'call') {
+    const expiring: StoredItem[] = []
+    const answer = answerCall(command, replica, at, (item) => expiring.push(item))
+    if (!awaitsVerdict(replica, read, expiring)) out.reply(request, answer)
+    return
+  }
   const { prefix, after, limit } = command
-  const { items, more } = pageOf(replica.store, {
+  const page = pageOf(replica.store, {
     prefix,
     after,
     limit,
     bytesMax: replica.limits.pageBytesMax,
     isOwn: ownKeys(replica),
   })
+  const { items, more } = pageUpToExpired(replica, read, page)
+  if (awaitsVerdict(replica, read, items)) return
   const keyCount = prefix === '' ? ownKeyCount(replica) : null
   out.reply(request, {
     type: 'page',
@@ -230,11 +241,12 @@ function answerAsked(
  * commits meanwhile, and each of those was the chain's newest at some moment after the read began.
  */
 export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
-  const { request, command, options, isConfirmed = false } = read
+  const { request, command, options, isConfirmed = false, verdictAtWallMs } = read
   // Look up no values for a client that has gone or has too much to read.
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerClean(replica, read, out)
-  out.defer({ type: 'cleared-read', request, command, options, epoch: replica.config.epoch, isConfirmed })
+  const { epoch } = replica.config
+  out.defer({ type: 'cleared-read', request, command, options, epoch, isConfirmed, verdictAtWallMs })
 }
 
 /** Whether such a read may still be answered. If not, it begins again: the store may have been replaced. */
@@ -263,7 +275,7 @@ export function repeatQuestion(replica: Replica): void {
 
 export function abandonReads(replica: Replica, reason: string, out: Outbox): void {
   forgetQuestion(replica)
-  const reads = [...replica.waitingReads, ...replica.behindReads]
+  const reads = [...replica.waitingReads, ...replica.behindReads, ...replica.verdicts.takeAll()]
   replica.waitingReads = []
   replica.behindReads = []
   failReads(replica, reads, reason, out)

@@ -9,12 +9,12 @@ import { holdsToken, weakRead } from './weak-reads.ts'
 export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
   const refusal = refuseRead(replica, read.command)
   if (refusal !== null) return out.reply(read.request, refusal)
-  const { request, command, options } = read
+  const { request, command, options, verdictAtWallMs } = read
   const strong = options.consistency.type === 'strong'
   if (strong && replica.tailReadsOnly && !isTail(replica)) return out.reply(request, notTheTail(replica))
   // Nearly every read takes this path, so it allocates nothing but the answer.
   if (strong && mayAnswerHere(replica, command)) return answerHere(replica, read, out, read.holder)
-  const waiting: WaitingRead = { request, command, options, since: replica.nowMs }
+  const waiting: WaitingRead = { request, command, options, since: replica.nowMs, verdictAtWallMs }
   if (strong) return strongRead(replica, waiting, out)
   if (!holdsToken(replica, options.atLeast)) {
     replica.behindReads.push(waiting)
@@ -42,8 +42,9 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
       `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
     )
   }
-  const { waitingReads, behindReads, question, parked } = replica
-  const waiting = waitingReads.length + behindReads.length + (question?.reads.length ?? 0) + parked.length
+  const { waitingReads, behindReads, question, parked, verdicts } = replica
+  const asking = waitingReads.length + (question?.reads.length ?? 0) + verdicts.count
+  const waiting = asking + behindReads.length + parked.length
   if (waiting >= limits.waitingReadsMax) {
     return failure(
       'OVERLOADED',

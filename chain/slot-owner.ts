@@ -117,7 +117,7 @@ function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boo
   return keys.every((key) => rangesHave([...config.slots, ...move.slots], slotOf(key)))
 }
 
-const notHere = ({ chain }: Replica): Failure =>
+export const notHere = ({ chain }: Replica): Failure =>
   failure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
 
 /**

@@ -6,6 +6,7 @@ import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
 import { type Entry, versionOfWrite } from '../protocol/entry.ts'
 import { asKey, asMillis, asSeq, type Key, type Position, type ServerId } from '../protocol/ids.ts'
 import { rangesHave, type SlotRange } from '../protocol/slots.ts'
+import { Budget } from './budget.ts'
 import type { Outbox } from './events.ts'
 import { newestGiven, versionGiven } from './slot-owner.ts'
 import { GIVEN_KEY, recordToBytes, slotOfStored } from './slot-records.ts'
@@ -16,8 +17,7 @@ import { appendAtHead } from './write-path.ts'
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** Entries and keys that one question looks at. Most of them may be of other slots. */
-const ENTRIES_LOOKED_AT = 2048
+/** Keys of the store that one question looks at. Most of them may be of other slots. */
 const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
@@ -137,11 +137,13 @@ function addChanges(
 ) {
   let bytes = 0
   let seq = asSeq(from)
-  const end = Math.min(log.commit.seq, from + ENTRIES_LOOKED_AT)
-  while (seq < end && bytes < limits.snapshotPageBytes) {
+  const budget = new Budget(limits)
+  while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
     const entry = log.entryAt(asSeq(seq + 1))
     if (entry === null) break
     seq = entry.seq
+    budget.skip(0)
+    for (const { key } of entry.writes) budget.skip(key.length)
     bytes += addWrites(entry, isWanted, items)
   }
   return seq

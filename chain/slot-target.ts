@@ -8,6 +8,7 @@ import type { ChainMessage, MovedItem } from '../protocol/chain-messages.ts'
 import { isReserved } from '../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { rangesHave, rangesHaveAll } from '../protocol/slots.ts'
+import { Budget } from './budget.ts'
 import type { StoredItem } from './clean-store.ts'
 import type { Outbox } from './events.ts'
 import { endsItsWork } from './leaving.ts'
@@ -28,10 +29,8 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
 /** While this much waits for its commit, the head asks for no more: clients' writes need the room, too. */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
-/** One step looks at this many keys in search of those of other chains. Clients wait behind the deletions. */
+/** One step deletes at most this many keys of other chains. Clients wait behind the deletions. */
 const SWEPT_AT_ONCE = 512
-/** While no client writes, a step that finds nothing looks this many times. */
-const IDLE_SEARCHES = 8
 
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
 
@@ -149,7 +148,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     const slot = slotOfStored(key)
     return slot !== null && !rangesHave(config.slots, slot)
   }
-  const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last ? IDLE_SEARCHES : 1, isForeign)
+  const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
   const own = log.last + 1 + newestShift(replica)
   const deletes = gone.map(({ key, version }) => ({
     key,
@@ -161,19 +160,25 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
 }
 
-/** Returns the first keys to delete, and the last key that was looked at; null: the store has no more. */
+/**
+ * Returns the first keys to delete, and the last key that was looked at; null: the store has no more. While
+ * no client writes, a search that finds nothing goes on for as long as its budget lasts.
+ */
 function search(
   replica: Replica,
   after: Key | null,
-  times: number,
+  isIdle: boolean,
   isForeign: (item: StoredItem) => boolean,
 ) {
-  const bytesMax = replica.limits.pageBytesMax
-  for (let [upTo, left] = [after, times - 1]; ; left--) {
-    const found = replica.store.scan({ prefix: asKey(''), after: upTo, limit: SWEPT_AT_ONCE, bytesMax })
+  const budget = new Budget(replica.limits)
+  for (let upTo = after; ; ) {
+    const { limit, bytesMax } = budget.scanBounds
+    const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
+    const found = replica.store.scan({ prefix: asKey(''), after: upTo, ...bounds })
+    for (const { key } of found) budget.skip(key.length)
     const gone = found.filter(isForeign)
     upTo = found.at(-1)?.key ?? null
-    if (gone.length > 0 || upTo === null || left === 0) return { gone, upTo }
+    if (gone.length > 0 || upTo === null || !isIdle || budget.isSpent) return { gone, upTo }
   }
 }
 

@@ -132,7 +132,7 @@ function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: numbe
   return { items, sessions: [], sent, isLast: false }
 }
 
-const ITEMS_PER_PAGE = 10_000
+const ITEMS_PER_PAGE = 2048
 /** Clients wait while a page is read, so its size adds to their slowest requests. */
 const ITEMS_WHILE_BUSY = 512
 
@@ -209,7 +209,10 @@ export function scanBounded(
   const items = store.scan(options)
   const last = items.at(-1)
   if (last === undefined) return { items, more: false }
-  return { items, more: store.scan({ prefix: options.prefix, after: last.key, limit: 1 }).length > 0 }
+  return {
+    items,
+    more: store.scan({ prefix: options.prefix, after: last.key, limit: 1, keysOnly: true }).length > 0,
+  }
 }
 
 export function onSnapshotAck(replica: Replica, from: ServerId, message: SnapshotAck): void {

@@ -25,12 +25,14 @@ import {
   type SessionId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
+import { type Background, newBackground } from './background-state.ts'
 import type { CleanStore } from './clean-store.ts'
 import { Delegations } from './delegation-table.ts'
 import type { ClientRead, ClientRequest, Unread } from './events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
 import { noProcedures, type Procedures } from './procedures.ts'
+import { Verdicts } from './verdict-table.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
 interface UpstreamLink {
@@ -149,6 +151,7 @@ export interface WaitingRead {
   readonly command: ReadCommand
   readonly options: ReadOptions
   readonly since: Millis
+  readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
 }
 
 /** A request that waits for the next configuration (see `parked.ts`). */
@@ -294,6 +297,8 @@ export interface Replica {
   isOvertaken: boolean
   suspects: ServerId | null
   readonly slots: SlotWork
+  readonly verdicts: Verdicts<WaitingRead>
+  background: Background
   /** The newest thing that it could not read, sent by `server` or, if that is null, found in its own log. */
   unread:
     | (Unread & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
@@ -374,6 +379,8 @@ export function createReplica(options: ReplicaOptions): Replica {
       kept: null,
       queries: 0,
     },
+    verdicts: new Verdicts(),
+    background: newBackground(),
     unread: null,
     counters: {
       writes: 0,

@@ -7,9 +7,11 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
+import { workInBackground } from './background.ts'
 import { onChanges, releaseChanges } from './changes.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from './configuration.ts'
 import type { Outbox, ReplicaEvent } from './events.ts'
+import { onExpiryQuery, tendVerdicts } from './expiry-reads.ts'
 import { onTick } from './housekeeping.ts'
 import { reportLeft } from './leaving.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
@@ -146,6 +148,7 @@ function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMe
   // An empty append shows the gap.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
   if (tailOf(config)?.server === from) takeBackQuestion(replica)
+  if (config.members[0]?.server === from) replica.verdicts.askAnew()
   if (upstream?.server !== from) return
   if (upstream.linked) upstream.ackWanted = true
   else requestLink(replica, out)
@@ -178,6 +181,10 @@ function handle(
       return onBarrierMessage(replica, from, message, out)
     case 'barrier-reply':
       return onBarrierReply(replica, message.query, message.commit, out)
+    case 'expiry-query':
+      return onExpiryQuery(replica, from, message, out)
+    case 'expiry-verdict':
+      return replica.verdicts.decide(message)
     default:
       return unreachable(message)
   }
@@ -224,6 +231,8 @@ export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): voi
 function flush(replica: Replica, out: Outbox): void {
   releaseBehindReads(replica, out)
   releaseChanges(replica, out)
+  tendVerdicts(replica, out, onRead)
+  workInBackground(replica, out)
   sweepWhileIdle(replica, out)
   pumpDownstream(replica, out)
   passBarriers(replica, out)

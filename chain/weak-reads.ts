@@ -1,9 +1,10 @@
 /**
  * Eventual and bounded reads (CRAQ §2.4) show what this replica knows, committed or not, within a bound, and
- * never less than the client has already seen.
+ * never less than the client has already seen. A key that is past its time is stale data like any other: it
+ * is shown until its deletion arrives, and only `bounded-age` limits for how long.
  */
-import type { Consistency, ReadOptions } from '../protocol/commands.ts'
-import type { Key, Seq } from '../protocol/ids.ts'
+import { type Consistency, isExpired, type ReadOptions, type Versioned } from '../protocol/commands.ts'
+import { asMillis, type Key, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import type { Outbox } from './events.ts'
 import type { DirtyVersion } from './log.ts'
@@ -28,12 +29,8 @@ export function holdsToken(replica: Replica, atLeast: Seq): boolean {
 export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void {
   const { command, options } = read
   const { consistency } = options
-  if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs)) {
-    if (options.atLeast <= committedVersion(replica)) return strongRead(replica, read, out)
-    // Fewer entries have committed here than this client has seen.
-    replica.behindReads.push(read)
-    return
-  }
+  if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
+    return readStrongly(replica, read, out)
   // Only a strong read of slots that are given up names a version at which it is true.
   if (touchesGiven(replica, command) && options.atLeast <= committedVersion(replica))
     return strongRead(replica, read, out)
@@ -48,9 +45,26 @@ export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void
     return versionedOf(dirty)
   })
   if (values === null) return out.reply(read.request, tooLarge(replica))
+  if (isTooOld(replica, consistency, values)) return readStrongly(replica, read, out)
   const at = committed ? committedVersion(replica) : lastVersion(replica)
   out.reply(read.request, { type: 'values', values, committed, at })
 }
+
+/** Turns a read whose bound this replica cannot keep into a strong one. */
+function readStrongly(replica: Replica, read: WaitingRead, out: Outbox): void {
+  if (read.options.atLeast <= committedVersion(replica)) return strongRead(replica, read, out)
+  // Fewer entries have committed here than this client has seen.
+  replica.behindReads.push(read)
+}
+
+/** Whether one of the values has been past its time for longer than the read allows. */
+const isTooOld = (
+  replica: Replica,
+  consistency: Consistency,
+  values: readonly (Versioned | null)[],
+): boolean =>
+  consistency.type === 'bounded-age' &&
+  values.some((value) => isExpired(value, asMillis(replica.wallMs - consistency.maxAgeMs)))
 
 /** Returns the newest dirty version that the bound allows; null if the clean one must be shown. */
 function visibleDirty(
@@ -99,6 +113,7 @@ function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
   const { items, more, committed } = newestPage(replica, read.command, (key) =>
     visibleDirty(replica, key, read.options),
   )
+  if (isTooOld(replica, read.options.consistency, items)) return readStrongly(replica, read, out)
   out.reply(read.request, {
     type: 'page',
     keys: items.map(({ key }) => key),

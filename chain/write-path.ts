@@ -8,7 +8,14 @@
  */
 import { OPERATORS } from '../protocol/access.ts'
 import type { RequestIdentity } from '../protocol/client-messages.ts'
-import type { Call, Failure, Versioned, WriteCommand, WriteResult } from '../protocol/commands.ts'
+import {
+  type Call,
+  type Failure,
+  isExpired,
+  type Versioned,
+  type WriteCommand,
+  type WriteResult,
+} from '../protocol/commands.ts'
 import { type Entry, type Origin, resultBytes, type SessionChange, type Write } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq, type SessionId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
@@ -271,7 +278,7 @@ class HeadGround implements Ground, ProcedureState {
   /** A key whose time has passed counts as absent. */
   newest(key: Key): Versioned | null {
     const newest = newestOf(this.#replica, key)
-    if (newest === null || newest.expiresAtWallMs === 0 || newest.expiresAtWallMs > this.wallMs) return newest
+    if (!isExpired(newest, this.wallMs)) return newest
     this.lapsed ??= []
     this.lapsed.push(key)
     return null

@@ -115,6 +115,27 @@ export type ChainMessage =
   /** Any replica to the head, then down the chain like a write. The tail answers it (ARCHITECTURE §6). */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }
+  /**
+   * Any replica to the head: "by my clock these keys are past their time; are they by yours?" It is repeated
+   * with the same number until it is answered.
+   */
+  | {
+      readonly type: 'expiry-query'
+      readonly epoch: Epoch
+      readonly query: number
+      readonly keys: readonly Key[]
+    }
+  /**
+   * The head's verdict. Its wall clock showed `wallMs`, and the entries up to `upTo` delete those of the keys
+   * that had expired by then. An answer to another query than the open one is dropped.
+   */
+  | {
+      readonly type: 'expiry-verdict'
+      readonly epoch: Epoch
+      readonly query: number
+      readonly wallMs: Millis
+      readonly upTo: Seq
+    }
   /** "Your epoch is old; this is the newest that I know." */
   | { readonly type: 'config'; readonly epoch: Epoch; readonly config: ChainConfig }
   /** "Yours is newer; send it to me." */

@@ -10,6 +10,10 @@ export interface Versioned {
   readonly expiresAtWallMs: Millis
 }
 
+/** Whether a version is past its time at this moment of a wall clock. */
+export const isExpired = (found: Versioned | null, wallMs: Millis): boolean =>
+  found !== null && found.expiresAtWallMs !== 0 && found.expiresAtWallMs <= wallMs
+
 /** When a conditional write applies. Version 0 never exists. */
 export type Condition =
   | { readonly type: 'absent' }
@@ -236,6 +240,11 @@ export interface Delegation {
    * this delegation prolongs all others that it has from the replica. Otherwise a `recall` was lost.
    */
   readonly recalls: number
+  /**
+   * The time that its key has left, counted like `ms`. This delegation ends then, even if `ms` is longer or
+   * others prolong it. Absent: the key does not expire.
+   */
+  readonly keyMs?: number
 }
 
 export type ReadResult =

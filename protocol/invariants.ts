@@ -11,6 +11,8 @@ export const INVARIANTS = {
   EpochFence: 'a message from an older epoch changes no state',
   ReadUnderLease: 'a local strong read is answered only while the replica’s lease is live',
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
+  ExpiryByHead:
+    'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
   WriteOrder: 'writes of one client to one key take effect in the order of their calls',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',

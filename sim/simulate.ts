@@ -4,6 +4,7 @@ import { SimCluster } from './cluster.ts'
 import { faultTargetOf } from './cluster-faults.ts'
 import { type ClusterShape, SMALL_CLUSTER } from './cluster-shape.ts'
 import type { MakeSimHost } from './copy-groups.ts'
+import { finishExpiry, startExpiringKeys } from './expiry.ts'
 import { drawFaults } from './faults/draw.ts'
 import { CHANGES_OF_MEMBERS, DEFAULT_KINDS, type FaultKind, MOVES_OF_SLOTS } from './faults/kinds.ts'
 import { Nemesis } from './faults/nemesis.ts'
@@ -226,6 +227,7 @@ async function live(cluster: SimCluster, plan: FaultPlan): Promise<FaultsDone> {
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
+  const expiring = startExpiringKeys(cluster, plan)
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   await cluster.seconds(plan.durationMs / 1000)
@@ -243,7 +245,9 @@ async function live(cluster: SimCluster, plan: FaultPlan): Promise<FaultsDone> {
     WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S,
     isWell,
   )
+  expiring?.finish()
   await finish(cluster)
+  if (expiring !== null) await finishExpiry(cluster)
   return { faultsDone, faultsFromSeconds: beganUs / 1e6 }
 }
 

@@ -95,7 +95,8 @@ export function keepDelegated(
   // Only the latest try has left the time of its sending.
   const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
   if (time === null) return out.send(from, { type: 'returned', call, chain, key })
-  const read = { result, time, call, sentAtMs }
+  const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
+  const read = { result, time, call, sentAtMs, keyUntilMs }
   for (const [other, gone] of state.cache.keep(key, read)) giveBack(state, other, gone, out)
 }
 

@@ -30,6 +30,8 @@ export interface CachedRead {
   /** The call whose reply brought the delegation, and when it was sent. */
   readonly call: number
   readonly sentAtMs: number
+  /** When its key expires, on the clock of this client; infinite: never. */
+  readonly keyUntilMs: number
 }
 
 /**
@@ -60,7 +62,7 @@ export class ReadCache {
   find(key: Key, nowMs: number): CachedRead | null {
     const read = this.#reads.get(key)
     if (read === undefined) return null
-    if (nowMs >= read.time.untilMs || nowMs >= read.sentAtMs + KEPT_MS_MAX) {
+    if (nowMs >= read.time.untilMs || nowMs >= read.keyUntilMs || nowMs >= read.sentAtMs + KEPT_MS_MAX) {
       this.take(key)
       return null
     }

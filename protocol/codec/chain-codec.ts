@@ -18,7 +18,14 @@ import {
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
 import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
-import { readPosition, readPresent, writePositions, writePresent } from './command-fields.ts'
+import {
+  readKey,
+  readPosition,
+  readPresent,
+  writeKey,
+  writePositions,
+  writePresent,
+} from './command-fields.ts'
 import {
   beginNothing,
   NO_ORIGIN,
@@ -59,6 +66,8 @@ const KIND = {
   // Builds between releases have used 15 for another message.
   'slots-query': 16,
   'slots-unwritten': 17,
+  'expiry-query': 18,
+  'expiry-verdict': 19,
 } as const satisfies Record<ChainMessage['type'], number>
 
 /**
@@ -113,7 +122,6 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeAck(to, message)
       break
     case 'version-query':
-    case 'slots-unwritten':
       to.count(message.query)
       break
     case 'version-reply':
@@ -123,6 +131,14 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       break
     case 'barrier-reply':
       writeCounts(to, message.query, message.commit)
+      break
+    case 'expiry-query':
+      to.count(message.query)
+      to.list(message.keys, writeKey)
+      break
+    case 'expiry-verdict':
+      writeCounts(to, message.query, message.upTo)
+      to.millis(message.wallMs)
       break
     case 'barrier':
       to.count(message.query)
@@ -155,6 +171,23 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.bytes(message.body)
       break
     case 'slots-request':
+    case 'slots-page':
+    case 'slots-query':
+    case 'slots-unwritten':
+      writeSlotsMessage(to, message)
+      break
+    default:
+      unreachable(message)
+  }
+}
+
+/** Writes a message between the two chains of a move. */
+function writeSlotsMessage(
+  to: FieldWriter,
+  message: Extract<ChainMessage, { type: `slots-${string}` }>,
+): void {
+  switch (message.type) {
+    case 'slots-request':
       to.name(message.chain)
       writeCounts(to, message.question, message.move)
       writeMovedUpTo(to, message)
@@ -168,6 +201,9 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       break
     case 'slots-query':
       to.count(message.move)
+      to.count(message.query)
+      break
+    case 'slots-unwritten':
       to.count(message.query)
       break
     default:
@@ -219,6 +255,16 @@ function readChainMessage(reader: FieldReader): ChainMessage {
       return { type: 'barrier', epoch, query: reader.count(), origin: reader.text() }
     case KIND['barrier-reply']:
       return { type: 'barrier-reply', epoch, query: reader.count(), commit: readSeq(reader) }
+    case KIND['expiry-query']:
+      return { type: 'expiry-query', epoch, query: reader.count(), keys: reader.list(readKey) }
+    case KIND['expiry-verdict']:
+      return {
+        type: 'expiry-verdict',
+        epoch,
+        query: reader.count(),
+        upTo: readSeq(reader),
+        wallMs: reader.millis(),
+      }
     case KIND['link-request']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
       const [transfer, last, commit] = [reader.integer(), readPosition(reader), readPosition(reader)]
@@ -243,6 +289,13 @@ function readChainMessage(reader: FieldReader): ChainMessage {
       return { type: 'config-request', epoch }
     case KIND.other:
       return { type: 'other', epoch, body: reader.bytes() }
+    default:
+      return readSlotsMessage(reader, kind, epoch)
+  }
+}
+
+function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage {
+  switch (kind) {
     case KIND['slots-request']: {
       const [chain, question, move] = [asChainId(reader.name()), reader.count(), reader.count()]
       return { type: 'slots-request', epoch, chain, question, move, ...readMovedUpTo(reader) }

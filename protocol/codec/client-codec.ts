@@ -384,6 +384,8 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     if (delegation !== undefined) {
       to.count(delegation.ms)
       to.count(delegation.recalls)
+      to.flag(delegation.keyMs !== undefined)
+      if (delegation.keyMs !== undefined) to.count(delegation.keyMs)
     }
     to.count(result.at)
     return writeVersioned(to, only)
@@ -404,7 +406,8 @@ function readServerMessage(reader: FieldReader): ServerMessage {
       return { type: 'read-reply', call, result: { type: 'values', values, committed: true, at } }
     }
     case SERVER['delegated-value']: {
-      const delegation = { ms: reader.count(), recalls: reader.count() }
+      const [ms, recalls] = [reader.count(), reader.count()]
+      const delegation = reader.flag() ? { ms, recalls, keyMs: reader.count() } : { ms, recalls }
       const at = asSeq(reader.count())
       const values = [readVersioned(reader)]
       return {

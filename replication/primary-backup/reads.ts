@@ -13,11 +13,15 @@ import { isPrimary, type PrimaryBackup } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
 
-export function onRead(star: PrimaryBackup, { request, command, options }: Read, out: Outbox): void {
+export function onRead(
+  star: PrimaryBackup,
+  { request, command, options, verdictAtWallMs }: Read,
+  out: Outbox,
+): void {
   const { replica } = star
   const refusal = refuseRead(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
-  const read: WaitingRead = { request, command, options, since: replica.nowMs }
+  const read: WaitingRead = { request, command, options, since: replica.nowMs, verdictAtWallMs }
   switch (options.consistency.type) {
     case 'strong':
       return strongRead(star, read, out)

@@ -1,8 +1,10 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
+import { allowBackgroundWork, workInBackground } from '../../chain/background.ts'
 import { noChangefeed } from '../../chain/changes.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { lapse, repairUpstream, tendParked } from '../../chain/housekeeping.ts'
+import { forgetUnwantedReads, onExpiryQuery, tendVerdicts } from '../../chain/expiry-reads.ts'
+import { repairUpstream, tendParked } from '../../chain/housekeeping.ts'
 import { advance, onAppend, onLinkAccept, onSnapshotPage } from '../../chain/link-upstream.ts'
 import { onStoreFlushed } from '../../chain/snapshot-incoming.ts'
 import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
@@ -140,6 +142,10 @@ function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, o
     case 'version-query':
     case 'version-reply':
       return // nobody here asks a tail
+    case 'expiry-query':
+      return onExpiryQuery(replica, from, message, out)
+    case 'expiry-verdict':
+      return replica.verdicts.decide(message)
     case 'slots-request':
     case 'slots-page':
     case 'slots-query':
@@ -185,13 +191,16 @@ function onTick(star: PrimaryBackup, out: Outbox): void {
   const { upstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(star) ?? above
-  if (isPrimary(star) && replica.serving) lapse(replica, out)
+  forgetUnwantedReads(replica, out)
+  allowBackgroundWork(replica)
 }
 
 function flush(star: PrimaryBackup, out: Outbox): void {
   const { replica } = star
   releaseBehindReads(replica, out)
+  tendVerdicts(replica, out, (_, read) => onRead(star, read, out))
   if (isPrimary(star)) {
+    workInBackground(replica, out)
     pumpLinks(star, out)
     decide(star, out)
     askBackups(star, out)

@@ -2,19 +2,19 @@
  * The leader's regular work, as at a chain's head: it expires keys, deletes what dead collections have
  * left and ends silent client sessions, with commands of its own.
  */
+import { Budget } from '../../chain/budget.ts'
 import type { CleanStore } from '../../chain/clean-store.ts'
+import { idleSessions } from '../../chain/idle-sessions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { sessionIdleMsOf } from '../../chain/session-places.ts'
 import { GRAVES } from '../../protocol/collections.ts'
-import { asSessionId, type Millis, type SessionId } from '../../protocol/ids.ts'
+import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
-
-const EXPIRED_PER_COMMAND = 256
-const SESSIONS_PER_PAGE = 1_000
 
 export class Housekeeping {
   readonly #heard = new Map<SessionId, Millis>()
   #scannedAt: Millis | null = null
+  /** The session after which the search for idle ones goes on; null: none is under way. */
+  #sessionsAfter: SessionId | null = null
   /** Number of proposed commands that are not applied yet. Further ones would only repeat them. */
   #pending = 0
 
@@ -32,12 +32,13 @@ export class Housekeeping {
     this.#heard.clear()
     this.#pending = 0
     this.#scannedAt = null
+    this.#sessionsAfter = null
   }
 
   due(store: CleanStore, limits: ChainLimits, nowMs: Millis, wallMs: Millis): QuorumCommand[] {
     if (this.#pending > 0) return []
     const commands: QuorumCommand[] = []
-    const keys = store.expired(wallMs, EXPIRED_PER_COMMAND)
+    const keys = expiredKeys(store, new Budget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
     if (store.hasParts && store.scan({ prefix: GRAVES, after: null, limit: 1 }).length > 0)
       commands.push({ type: 'empty-graves' })
@@ -48,21 +49,26 @@ export class Housekeeping {
   }
 
   #idleSessions(store: CleanStore, limits: ChainLimits, nowMs: Millis): SessionId[] {
-    const idle: SessionId[] = []
-    if (this.#scannedAt !== null && nowMs - this.#scannedAt < limits.sessionIdleMs / 60) return idle
-    this.#scannedAt = nowMs
-    for (let after = asSessionId(0); idle.length < SESSIONS_PER_PAGE; ) {
-      const page = store.sessionsAfter(after, SESSIONS_PER_PAGE)
-      for (const { session, owner } of page) {
-        const heard = this.#heard.get(session)
-        if (heard === undefined) this.#heard.set(session, nowMs)
-        else if (nowMs - heard >= sessionIdleMsOf(owner, store, limits)) idle.push(session)
-      }
-      const last = page.at(-1)
-      if (last === undefined) break
-      after = last.session
+    if (this.#sessionsAfter === null) {
+      if (this.#scannedAt !== null && nowMs - this.#scannedAt < limits.sessionIdleMs / 60) return []
+      this.#scannedAt = nowMs
     }
-    for (const session of idle) this.#heard.delete(session)
+    const { idle, next } = idleSessions(
+      { store, limits, nowMs, sessionHeard: this.#heard },
+      this.#sessionsAfter,
+    )
+    this.#sessionsAfter = next
     return idle
   }
+}
+
+/** Returns as many expired keys as one command may delete. Each member reads their values to do that. */
+function expiredKeys(store: CleanStore, budget: Budget, wallMs: Millis): Key[] {
+  const keys: Key[] = []
+  for (const { key } of store.expired(wallMs, budget.scanBounds.limit)) {
+    if (budget.isSpent) break
+    keys.push(key)
+    budget.spend(key.length + (store.get(key)?.value.length ?? 0))
+  }
+  return keys
 }

@@ -3,6 +3,7 @@
  * command and on earlier ones. The rules are those of a chain's head (ARCHITECTURE §3.2), applied to the
  * committed state.
  */
+import { Budget } from '../../chain/budget.ts'
 import type { CleanStore } from '../../chain/clean-store.ts'
 import { evaluate } from '../../chain/evaluate.ts'
 import { deadKeys, gravesFor } from '../../chain/graves.ts'
@@ -13,9 +14,9 @@ import { shareOf } from '../../chain/session-places.ts'
 import { refuseUnlessLogged } from '../../chain/write-order.ts'
 import { openingOf, originOf } from '../../chain/write-path.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
-import type { Failure, Versioned, WriteResult } from '../../protocol/commands.ts'
+import { type Failure, isExpired, type WriteResult } from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
-import { asMillis, type Key, type Millis, type Position } from '../../protocol/ids.ts'
+import { asMillis, type Key, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -50,12 +51,14 @@ export function applied(
     case 'write':
       return appliedWrite(store, at, command, rules)
     case 'expire': {
-      const isDue = (key: Key) => isLapsed(store.get(key), command.wallMs)
+      const isDue = (key: Key) => isExpired(store.get(key), command.wallMs)
       const writes = withGraves(store, command.keys.filter(isDue).map(tombstone))
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-graves': {
-      const writes = deadKeys(store, () => false).map(tombstone)
+      const writes = deadKeys(store, new Budget(rules.limits), { from: null, isOwn: null }).keys.map(
+        tombstone,
+      )
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'lapse':
@@ -80,9 +83,6 @@ function withGraves(store: CleanStore, writes: readonly Write[]): readonly Write
 
 const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
-const isLapsed = (newest: Versioned | null, wallMs: Millis): boolean =>
-  newest !== null && newest.expiresAtWallMs > 0 && newest.expiresAtWallMs <= wallMs
-
 function appliedWrite(
   store: CleanStore,
   at: Position,
@@ -98,7 +98,7 @@ function appliedWrite(
     isRepeated: true,
     newest: (key) => {
       const newest = store.get(key)
-      if (!isLapsed(newest, wallMs)) return newest
+      if (!isExpired(newest, wallMs)) return newest
       lapsed.add(key)
       return null
     },

@@ -1,4 +1,6 @@
 import type {
+  Due,
+  ScanOptions,
   SessionRecord,
   SessionResults,
   SessionUse,
@@ -57,7 +59,7 @@ export class DeferredStore implements DurableStore {
     return this.#current().get(key)
   }
 
-  scan(options: { prefix: Key; after: Key | null; limit: number; bytesMax?: number }): StoredItem[] {
+  scan(options: ScanOptions): StoredItem[] {
     return this.#current().scan(options)
   }
 
@@ -81,8 +83,8 @@ export class DeferredStore implements DurableStore {
     return this.#current().meta
   }
 
-  expired(wallMs: Millis, limit: number): Key[] {
-    return this.#current().expired(wallMs, limit)
+  expired(wallMs: Millis, limit: number, from?: Due): Due[] {
+    return this.#current().expired(wallMs, limit, from)
   }
 
   session(session: SessionId): SessionRecord | null {

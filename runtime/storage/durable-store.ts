@@ -22,7 +22,8 @@ export interface StoreSnapshot {
   readonly applied: Position
   readonly keyCount: number
   /**
-   * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end.
+   * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
+   * of very small items ends earlier.
    *
    * @throws if the store was closed.
    */

@@ -8,6 +8,8 @@
  * whole, but may be behind: the write-ahead log must keep everything after the last position that was named.
  */
 import type {
+  Due,
+  ScanOptions,
   SessionRecord,
   SessionResults,
   SessionUse,
@@ -15,11 +17,12 @@ import type {
   StoreMeta,
 } from '../../chain/clean-store.ts'
 import {
-  type Due,
   EMPTY_META,
   EMPTY_POSITION,
+  firstOf,
   isSooner,
   SessionTable,
+  SOONEST,
   scanStart,
 } from '../../chain/memory-store.ts'
 import { isReserved, RESERVED } from '../../protocol/collections.ts'
@@ -39,7 +42,7 @@ import {
 import { asError } from '../as-error.ts'
 import { isDiskFull } from './disk-space.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
-import { mergedItems, taken, visibleLayers } from './lmdb/merged-items.ts'
+import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
 import { RecentItems } from './lmdb/recent-items.ts'
 import { StoreFile } from './lmdb/store-file.ts'
@@ -72,6 +75,7 @@ export interface LmdbStoreOptions {
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
 /** Keys of moving slots come in their order, so small batches share few pages, and pause clients less. */
 const COPIED_KEYS = 2048
+const SNAPSHOT_PAGE_ITEMS_MAX = 2048
 
 /** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -127,8 +131,10 @@ export class LmdbStore implements DurableStore {
     return item
   }
 
-  scan(options: { prefix: Key; after: Key | null; limit: number; bytesMax?: number }): StoredItem[] {
-    return taken(this.#from(scanStart(options)), { bytesMax: Infinity, ...options })
+  scan(options: ScanOptions): StoredItem[] {
+    const layers = this.#layers()
+    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStart(options))
+    return scanLayers(layers, stored, options)
   }
 
   apply(entry: Entry): void {
@@ -174,24 +180,18 @@ export class LmdbStore implements DurableStore {
     return { applied: this.#applied, memberEpoch, receivingSnapshot }
   }
 
-  expired(wallMs: Millis, limit: number): Key[] {
-    const due: Due[] = []
+  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
     const above: Overlay[] = []
-    const isHidden = (key: Key) => above.some((overlay) => overlay.items.has(key))
+    const isNewest = ({ key }: Due) => !above.some((overlay) => overlay.items.has(key))
+    const found: Due[][] = []
     for (const overlay of this.#layers()) {
-      due.push(...overlay.due(wallMs, limit, isHidden))
+      found.push(firstOf(overlay.due(wallMs, from), limit, isNewest))
       above.push(overlay)
     }
-    if (above.at(-1)?.cleared !== true) {
-      let count = 0
-      for (const stored of this.#file.expiries.until(wallMs)) {
-        if (isHidden(stored.key)) continue
-        due.push(stored)
-        if (++count >= limit) break
-      }
-    }
-    due.sort((a, b) => (isSooner(a, b) ? -1 : 1))
-    return due.slice(0, limit).map(({ key }) => key)
+    if (above.at(-1)?.cleared !== true)
+      found.push(firstOf(this.#file.expiries.until(wallMs, from), limit, isNewest))
+    const due = found.flat().sort((a, b) => (isSooner(a, b) ? -1 : 1))
+    return due.slice(0, limit)
   }
 
   session(session: SessionId): SessionRecord | null {
@@ -328,11 +328,6 @@ export class LmdbStore implements DurableStore {
     })
   }
 
-  #from(start: Key): Generator<StoredItem, void> {
-    const layers = this.#layers()
-    return mergedItems(layers, layers.at(-1)?.cleared === true ? null : this.#file.items.from(start), start)
-  }
-
   /**
    * Keeps the present state until it is closed. The overlays are sealed, so that they change no more, and
    * LMDB keeps what lies beneath for a read transaction. Meanwhile its file cannot reuse freed pages, and
@@ -358,10 +353,9 @@ export class LmdbStore implements DurableStore {
       keyCount,
       page: (after, bytesMax) => {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
-        const prefix = asKey('')
-        const start = after ?? prefix
-        const stored = reading === null ? null : this.#file.items.from(start, reading)
-        return taken(mergedItems(layers, stored, start), { prefix, after, limit: Infinity, bytesMax })
+        const options = { prefix: asKey(''), after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+        const stored = reading === null ? null : this.#file.items.from(scanStart(options), reading)
+        return scanLayers(layers, stored, options)
       },
       close,
     }

@@ -1,5 +1,6 @@
 import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
+import { EXPIRY_RULES } from './expiry-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { SESSION_RULES } from './session-rules.ts'
@@ -12,6 +13,7 @@ export const BROKEN_RULES = {
   ...SLOT_RULES,
   ...ORDER_RULES,
   ...DELEGATION_RULES,
+  ...EXPIRY_RULES,
   ...SESSION_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,

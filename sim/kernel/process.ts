@@ -47,6 +47,8 @@ export class SimProcess {
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
+  /** The furthest that its wall clock has ever been set back, as a number up to 0. */
+  leastWallSkewMs = 0
   readonly #turnUs: number
   #turnEnds: (() => void)[] = []
   /**
@@ -235,6 +237,11 @@ export class SimProcess {
     return Math.floor(WALL_START_MS + this.#wallSkewMs + this.nowMs())
   }
 
+  /** Returns what its wall clock would show if it had never been set. */
+  unskewedWallMs(): number {
+    return Math.floor(WALL_START_MS + this.nowMs())
+  }
+
   get clockRate(): number {
     return this.#clockRate
   }
@@ -250,6 +257,7 @@ export class SimProcess {
 
   skewWallClock(ms: number): void {
     this.#wallSkewMs += ms
+    this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs)
   }
 
   /**

@@ -1,41 +1,181 @@
-import { expect, test } from 'vitest'
-import type { Outbox } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
-import { createReplica } from '../../chain/state.ts'
-import { step } from '../../chain/step.ts'
-import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
+/** Expiry while slots move, and while very many keys expire at once. The scenarios have the rest. */
+import { describe, expect, test } from 'vitest'
+import type { Procedures } from '../../chain/procedures.ts'
+import { GIVEN_KEY } from '../../chain/slot-records.ts'
+import type { SlotMove } from '../../protocol/chain-config.ts'
+import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
+import { LoneHead } from '../support/lone-head.ts'
 
-test('a key that expires does not wait for long behind the many of somebody else', () => {
-  const [self, incarnation, store] = [asServerId('n1'), asIncarnation(1), new MemoryStore()]
-  const item = (key: string, at: number) => ({
-    key: asKey(key),
-    version: asSeq(1),
-    expiresAtWallMs: asMillis(at),
+const LEAVING = slotOf(asKey('{go}'))
+const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[LEAVING, LEAVING]] }
+const MOVED = { number: 1, with: asChainId('c1') }
+const OTHER_SLOTS = [
+  [0, LEAVING - 1],
+  [LEAVING + 1, 16_383],
+] as const
+const MANY = 10_000
+
+const get = (...keys: string[]) => ({ type: 'get', keys: keys.map(asKey) }) as const
+const scan = (prefix: string, limit: number) =>
+  ({ type: 'scan', prefix: asKey(prefix), after: null, limit }) as const
+
+function seedMany(head: LoneHead, prefix: string, expiresAt: number): void {
+  for (let i = 0; i < MANY; i++) head.seed(`${prefix}${i}`, expiresAt)
+}
+
+/** Returns two chains, of which the first has given the slot up, and the second holds all of it. */
+function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
+  const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
+  seed(source)
+  source.configure({ moving: MOVE })
+  target.configure({ moving: MOVE, slots: [] })
+  for (let page = 0; page < 100 && target.replica.slots.kept === null; page++) {
+    source.hear(target)
+    target.hear(source)
+  }
+  expect([source.has(GIVEN_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
+  return [source, target]
+}
+
+describe('a key that stays expires behind many expired keys', () => {
+  test('that the chain has given up', () => {
+    const [source] = givenUp((head) => seedMany(head, '{go}', 2000))
+    source.seed('stays', 2001)
+    source.setClock(3000)
+    source.tick()
+    expect([source.has('stays'), source.store.keyCount]).toEqual([false, MANY])
   })
-  for (let i = 0; i < 20_000; i++)
-    store.putSnapshotItem({ ...item(`mallory/${i}`, 1000), value: new Uint8Array(1) })
-  store.putSnapshotItem({ ...item('ann/lock', 1001), value: new Uint8Array(1) })
-  const replica = createReplica({ chain: asChainId('c0'), self, incarnation, store })
-  const nothing = () => {}
-  const out: Outbox = {
-    ...{
-      persist: nothing,
-      send: nothing,
-      reply: nothing,
-      report: nothing,
-      flushStore: nothing,
-      note: nothing,
-    },
+
+  test('that the chain copies', () => {
+    const target = new LoneHead({ chain: 'c1' })
+    target.configure({ moving: MOVE, slots: OTHER_SLOTS })
+    seedMany(target, '{go}', 500)
+    target.seed('stays', 501)
+    target.tick()
+    expect([target.has('stays'), target.store.keyCount]).toEqual([false, MANY])
+    // They are not looked at again, until they are its own.
+    target.run({ type: 'tick' })
+    expect(target.store.read.items).toBeLessThan(20)
+    target.configure({ moved: MOVED })
+    target.tick()
+    expect(target.store.keyCount).toBe(0)
+  })
+
+  test('that a move has left behind', () => {
+    const source = new LoneHead()
+    seedMany(source, '{go}', 500)
+    source.seed('stays', 501)
+    source.configure({ moved: MOVED, slots: OTHER_SLOTS })
+    source.run({ type: 'tick' })
+    for (let i = 0; i < 4; i++) source.commit()
+    expect(source.has('stays')).toBe(false)
+    expect(source.store.keyCount).toBeGreaterThan(MANY / 2)
+  })
+})
+
+test('a key that expires while it is copied is deleted in both chains', () => {
+  const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
+  source.seed('{go}a', 2000)
+  source.configure({ moving: MOVE })
+  target.configure({ moving: MOVE, slots: [] })
+  source.hear(target)
+  target.hear(source)
+  expect(target.has('{go}a')).toBe(true)
+  source.setClock(2000)
+  source.tick()
+  source.hear(target)
+  target.hear(source)
+  expect([source.has('{go}a'), target.has('{go}a')]).toEqual([false, false])
+})
+
+test('ExpiryByHead: an expired key of a slot that was given up is not shown, and its next owner deletes it', () => {
+  const [source, target] = givenUp((head) => head.seed('{go}a', 2000))
+  for (const head of [source, target]) head.setClock(2000)
+  source.read(get('{go}a'))
+  for (let i = 0; i < 3; i++) {
+    target.hear(source)
+    source.hear(target)
   }
-  const members = [{ server: self, incarnation, serving: true, leaving: false }]
-  const config = { chain: asChainId('c0'), epoch: asEpoch(1), members, joining: null, slots: [] }
-  step(replica, { type: 'config', config }, out)
-  for (let tick = 1; tick <= 3; tick++) {
-    step(replica, { type: 'clock', nowMs: asMillis(tick * 105), wallMs: asMillis(2000) }, out)
-    step(replica, { type: 'tick' }, out)
-    step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites: 0 }, out)
-    step(replica, { type: 'flush' }, out)
-  }
-  expect(store.get(asKey('ann/lock'))).toBeNull()
-  expect(store.keyCount).toBe(0)
+  expect([source.replies, source.has('{go}a')]).toEqual([[], true])
+  source.configure({ moved: MOVED, slots: OTHER_SLOTS })
+  expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }])
+  target.configure({ moved: MOVED, slots: MOVE.slots })
+  target.read(get('{go}a'))
+  target.commit()
+  expect(target.replies).toMatchObject([{ values: [null] }])
+})
+
+test('keys that were given up expire when the move is taken back', () => {
+  const [source] = givenUp((head) => head.seed('{go}a', 2000))
+  source.setClock(3000)
+  source.tick()
+  source.configure({ moved: MOVED })
+  source.tick()
+  expect(source.has('{go}a')).toBe(false)
+})
+
+test('a key expires whose time was over before its write committed', () => {
+  const head = new LoneHead()
+  const expiry = { type: 'span', ms: asMillis(1) } as const
+  head.write({ type: 'put', key: asKey('a'), value: new Uint8Array(1), expiry, condition: null })
+  head.setClock(2000)
+  head.tick(2)
+  expect([head.replies.length, head.has('a')]).toEqual([1, false])
+})
+
+describe('while very many keys have expired', () => {
+  const readsUndeclared: Procedures = (_call, state) => ({
+    writes: [],
+    reply: Uint8Array.of(state.newest(asKey('ann/lock')) === null ? 0 : 1),
+  })
+  const call = { type: 'call', keys: [asKey('ann/lock')], procedure: new Uint8Array(1) } as const
+
+  test.each([
+    ['a read', get('ann/lock', 'ann/name'), { values: [null, {}] }],
+    ['a scan', scan('ann/', 10), { keys: ['ann/name'], more: false }],
+    ['a procedure', call, { values: [{ value: Uint8Array.of(0) }] }],
+  ])('ExpiryByHead: %s waits for the deletion of its own key only', (_name, command, answer) => {
+    const head = new LoneHead({ procedures: readsUndeclared })
+    seedMany(head, 'mallory/', 500)
+    head.seed('ann/lock', 501)
+    head.seed('ann/name')
+    head.read(command)
+    expect(head.replies).toEqual([])
+    head.commit()
+    expect(head.replies).toMatchObject([answer])
+    expect(head.store.keyCount).toBe(MANY + 1)
+  })
+
+  test('a scan ends its page at the first expired key that it has not asked for', () => {
+    const head = new LoneHead()
+    seedMany(head, 'k/', 500)
+    head.seed('k/0+')
+    head.read(scan('k/', 10))
+    head.commit()
+    expect(head.replies).toMatchObject([{ keys: ['k/0+'], more: true }])
+  })
+
+  test('a read of more keys than one query names takes several, and a later read gets between them', () => {
+    const head = new LoneHead({ limits: { backgroundItemsMax: 2 } })
+    for (const key of 'abcdez') head.seed(key, 500)
+    head.read(get(...'abcde'))
+    head.read(get('z'))
+    for (let i = 0; i < 3; i++) head.commit()
+    expect(head.replies).toMatchObject([{ values: [null] }, { values: [null, null, null, null, null] }])
+    expect(head.entries.map(({ writes }) => writes.map(({ key }) => key).join(''))).toEqual([
+      'ab',
+      'z',
+      'cd',
+      'e',
+    ])
+  })
+
+  test('one tick deletes them all, and the key behind them', () => {
+    const head = new LoneHead()
+    seedMany(head, 'mallory/', 500)
+    head.seed('ann/lock', 501)
+    head.tick()
+    expect(head.store.keyCount).toBe(0)
+  })
 })

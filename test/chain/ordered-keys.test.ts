@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { OrderedKeys } from '../../chain/memory-store.ts'
+import { firstOf, OrderedKeys } from '../../chain/memory-store.ts'
+import { SortedList } from '../../chain/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
@@ -13,8 +14,8 @@ test('keys that come and go are in order, each once', () => {
     for (let i = rng.below(rng.pick([3, 100])); i > 0; i--) {
       const key = nameOf(rng.below(500))
       if (rng.chance(0.6)) {
+        if (!live.has(key)) keys.add(key)
         live.add(key)
-        keys.add(key)
       } else {
         live.delete(key)
         keys.delete(key)
@@ -22,20 +23,19 @@ test('keys that come and go are in order, each once', () => {
     }
     const start = nameOf(rng.below(500))
     const expected = [...live].filter((key) => key >= start).sort()
-    expect([...keys.from(start, (key) => live.has(key))]).toEqual(expected)
+    expect([...keys.from(start)]).toEqual(expected)
   }
 })
 
-test('a scan after each write does not go through all keys', () => {
-  const keys = new OrderedKeys()
-  let looked = 0
-  const first = () => keys.from(nameOf(0), () => ++looked > 0).next().value
-  for (let i = 1; i <= 10_000; i++) keys.add(nameOf(i))
-  expect(first()).toBe(nameOf(1))
-  looked = 0
-  for (let i = 1; i <= 100; i++) {
-    keys.add(nameOf(20_000 + i))
-    expect(first()).toBe(nameOf(1))
-  }
-  expect(looked).toBeLessThan(10_000)
+test('a change of a sorted list compares few items, however many there are', () => {
+  let compared = 0
+  const list = new SortedList<number>((a, b) => ++compared > 0 && a < b)
+  for (let i = 0; i < 20_000; i++) list.add((i * 7919) % 20_000)
+  compared = 0
+  list.delete(7000)
+  list.add(7000.5)
+  expect(firstOf(list.from(6999), 3)).toEqual([6999, 7000.5, 7001])
+  expect(compared).toBeLessThan(60)
+  for (let i = 0; i < 19_998; i++) list.delete(i)
+  expect([...list.from(0)]).toEqual([7000.5, 19_998, 19_999])
 })

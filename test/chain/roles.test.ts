@@ -166,6 +166,10 @@ function eventOf(
       return message(above, { type, epoch, query: 7, origin: 'n2' })
     case 'barrier-reply':
       return message(asServerId('n3'), { type, epoch, query: 7, commit: asSeq(1) })
+    case 'expiry-query':
+      return message(asServerId('n3'), { type, epoch, query: 7, keys: [asKey('a')] })
+    case 'expiry-verdict':
+      return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
     case 'config-request':
       return message(above, { type, epoch: asEpoch(0) })
     case 'other':
@@ -249,6 +253,8 @@ const OUTSIDE: Record<EventType, Expected> = {
   'slots-page': '-',
   'slots-query': '-',
   'slots-unwritten': '-',
+  'expiry-query': '-',
+  'expiry-verdict': '-',
 }
 
 const TABLE: Record<Role, Record<EventType, Expected>> = {
@@ -285,6 +291,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': '-',
+    'expiry-verdict': '-',
   },
   waiting: {
     clock: '-',
@@ -318,6 +326,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': '-',
+    'expiry-verdict': '-',
   },
   head: {
     clock: '-',
@@ -351,6 +361,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': 'expiry-verdict:n3',
+    'expiry-verdict': '-',
   },
   middle: {
     clock: '-',
@@ -384,6 +396,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': '-',
+    'expiry-verdict': '-',
   },
   tail: {
     clock: '-',
@@ -417,6 +431,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': '-',
+    'expiry-verdict': '-',
   },
   only: {
     clock: '-',
@@ -450,6 +466,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-page': '-',
     'slots-query': '-',
     'slots-unwritten': '-',
+    'expiry-query': 'expiry-verdict:n3',
+    'expiry-verdict': '-',
   },
   retired: OUTSIDE,
 }
@@ -475,6 +493,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
     'snapshot-ack',
   ]
   types.push('version-query', 'version-reply', 'barrier', 'barrier-reply', 'config-request')
+  types.push('expiry-query', 'expiry-verdict')
   for (const role of ['head', 'middle', 'tail', 'joiner', 'waiting'] as const) {
     for (const type of types) {
       const { world, server } = worldOf(role)

@@ -6,15 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, SessionRecord, StoredItem } from '../../chain/clean-store.ts'
 import { MemoryStore } from '../../chain/memory-store.ts'
 import type { Entry, Origin } from '../../protocol/entry.ts'
-import {
-  asEpoch,
-  asKey,
-  asMillis,
-  asRequestNumber,
-  asSeq,
-  asSessionId,
-  type Key,
-} from '../../protocol/ids.ts'
+import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
 import { DeferredStore } from '../../runtime/storage/deferred-store.ts'
 import type { DurableStore } from '../../runtime/storage/durable-store.ts'
 import { openLmdbStore } from '../../runtime/storage/lmdb-store.ts'
@@ -104,7 +96,7 @@ const origin = (session: number, requestNumber: number, answeredBelow: number): 
 const text = (value: Uint8Array | undefined) =>
   value === undefined ? null : Buffer.from(value).toString('latin1')
 const all = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: 1e9 })
-const names = (items: StoredItem[]) => items.map((found) => found.key)
+const names = (items: readonly { key: string }[]) => items.map((found) => found.key)
 
 describe.each([
   { name: 'memory', start: memory },
@@ -173,7 +165,10 @@ describe.each([
         long(first, '\xff'),
         long(first, 'zz'),
       ]),
-      ...[1939, 1940, 1941, 1956, 1957].flatMap((length) => ['a'.repeat(length), `${'a'.repeat(length)}\0`]),
+      ...[1931, 1932, 1933, 1939, 1940, 1941, 3871, 3872, 3879, 3880, 3881].flatMap((length) => [
+        'a'.repeat(length),
+        `${'a'.repeat(length)}\0`,
+      ]),
     ]
     const unique = [...new Set(keys)]
     for (const [i, name] of unique.toReversed().entries())
@@ -182,11 +177,13 @@ describe.each([
     await everywhere(subject, (store) => {
       expect(names(all(store))).toEqual(sorted)
       for (const name of unique) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
-      expect(new Set(store.expired(asMillis(7), 1e9))).toEqual(new Set(unique))
+      expect(names(store.expired(asMillis(7), 1e9))).toEqual(sorted)
       // Page by page, from each key to the next.
       for (const [i, name] of sorted.entries()) {
         const page = store.scan({ prefix: key(''), after: key(name), limit: 1 })
         expect(names(page)).toEqual(sorted.slice(i + 1, i + 2))
+        const from = { at: asMillis(7), key: key(`${name}\0`) }
+        expect(names(store.expired(asMillis(7), 1, from))).toEqual(sorted.slice(i + 1, i + 2))
       }
       const prefix = 'a'.repeat(1950)
       const found = store.scan({ prefix: key(prefix), after: null, limit: 100 })
@@ -245,10 +242,10 @@ describe.each([
     subject.store.apply(entry(3, put('renewed', 'x', 1000), del('deleted'), put('kept', 'x')))
     await everywhere(subject, (store) => {
       expect(store.expired(asMillis(99), 10)).toEqual([])
-      expect(store.expired(asMillis(100), 10)).toEqual(['soon'])
-      expect(store.expired(asMillis(999), 10)).toEqual(['soon', 'mid', 'late'])
-      expect(store.expired(asMillis(1000), 2)).toEqual(['soon', 'mid'])
-      expect(store.expired(asMillis(1000), 9)).toEqual(['soon', 'mid', 'late', 'renewed'])
+      expect(names(store.expired(asMillis(100), 10))).toEqual(['soon'])
+      expect(names(store.expired(asMillis(999), 10))).toEqual(['soon', 'mid', 'late'])
+      expect(names(store.expired(asMillis(1000), 2))).toEqual(['soon', 'mid'])
+      expect(names(store.expired(asMillis(1000), 9))).toEqual(['soon', 'mid', 'late', 'renewed'])
     })
   })
 
@@ -519,10 +516,8 @@ function compare(store: CleanStore, model: StoreModel): void {
     [30, 100],
     [30, 2],
   ] as const) {
-    const due = (keys: Key[]) => keys.map((k) => model.get(k)?.expiresAtWallMs)
-    const found = store.expired(asMillis(at), limit)
-    expect(due(found)).toEqual(due(model.expired(asMillis(at), limit)))
-    expect(new Set(found).size).toBe(found.length)
+    for (const from of [undefined, ...model.expired(asMillis(at), 3)])
+      expect(store.expired(asMillis(at), limit, from)).toEqual(model.expired(asMillis(at), limit, from))
   }
   expect(store.sessionsAfter(asSessionId(0), 100)).toEqual(model.sessionsAfter(asSessionId(0), 100))
   expect(store.sessionCount).toBe(model.sessionCount)

@@ -294,7 +294,8 @@ function isWhole(world: ChainWorld, clients: Clients, membersMax: number): boole
       replica.serving &&
       replica.config?.epoch === config.epoch &&
       replica.log.commit.seq === clients.committed.length &&
-      replica.log.last === clients.committed.length
+      replica.log.last === clients.committed.length &&
+      replica.store.expired(replica.wallMs, 1).length === 0
     )
   })
 }

@@ -79,6 +79,8 @@ export class ChainServer extends BareReplica<TurnStore> {
   /** The coordinator has declared this life over, whether or not the server knows. */
   expired = false
   clockOffset = 0
+  /** How far its wall clock is ahead of true time, in ms. */
+  wallOffset = 0
   /** Finished syncs that the core has not heard of yet. */
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
   readonly reports: ReplicaReport[] = []
@@ -92,7 +94,10 @@ export class ChainServer extends BareReplica<TurnStore> {
   }
 
   protected get clock() {
-    return { nowMs: this.#world.nowMs + this.clockOffset, wallMs: 1_000_000 + this.#world.nowMs }
+    return {
+      nowMs: this.#world.nowMs + this.clockOffset,
+      wallMs: 1_000_000 + this.#world.nowMs + this.wallOffset,
+    }
   }
 
   override handle(event: ReplicaEvent): void {
@@ -300,6 +305,7 @@ export class ChainWorld {
   start(server: ChainServer): void {
     if (server.up) return
     server.clockOffset = this.rng.below(1_000_000)
+    server.wallOffset = server.clockOffset % 300
     server.expired = false
     server.leased = true
     this.note(() => `${server.id} starts, incarnation ${server.incarnation + 1}`)

@@ -125,6 +125,9 @@ export class ScenarioWorld {
       case 'wait':
         this.#running.nowMs += Number(first)
         return
+      case 'skew':
+        this.#server(first).wallOffset = Number(words[1])
+        return
       case 'crash':
         return this.#running.crash(this.#server(first))
       case 'start':
@@ -446,6 +449,10 @@ function describeMessage(message: ChainMessage): string {
     case 'version-reply':
     case 'barrier-reply':
       return `${head} query=${message.query} commit=${message.commit === null ? 'no' : message.commit}`
+    case 'expiry-query':
+      return `${head} query=${message.query} [${message.keys.join(' ')}]`
+    case 'expiry-verdict':
+      return `${head} query=${message.query} upTo=${message.upTo}`
     case 'barrier':
       return `${head} query=${message.query} origin=${message.origin}`
     case 'slots-request':
@@ -472,7 +479,7 @@ function describeResult(result: WriteResult | ReadResult | Failure): string {
     case 'read-back':
       return `${result.applied ? 'applied' : 'not applied'} reads=[${result.reads.map(showVersion).join(' ')}]`
     case 'values':
-      return `[${result.values.map(showVersion).join(' ')}] at=${result.at}${result.committed ? '' : ' uncommitted'}${result.delegation === undefined ? '' : ` delegated=${result.delegation.ms} recalls=${result.delegation.recalls}`}`
+      return `[${result.values.map(showVersion).join(' ')}] at=${result.at}${result.committed ? '' : ' uncommitted'}${result.delegation === undefined ? '' : ` delegated=${result.delegation.ms} recalls=${result.delegation.recalls}${result.delegation.keyMs === undefined ? '' : ` key=${result.delegation.keyMs}`}`}`
     case 'page':
       return `[${result.keys.map((key, i) => `${key}=${showVersion(result.values[i] ?? null)}`).join(' ')}]${result.more ? ' and more' : ''} at=${result.at}${result.committed ? '' : ' uncommitted'}`
   }

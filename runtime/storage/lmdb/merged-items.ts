@@ -1,6 +1,9 @@
-import type { StoredItem } from '../../../chain/clean-store.ts'
-import type { Key } from '../../../protocol/ids.ts'
+import type { ScanOptions, StoredItem } from '../../../chain/clean-store.ts'
+import { NO_VALUE, scanStart } from '../../../chain/memory-store.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import type { Row } from './ordered-table.ts'
 import type { OverlaidItem, Overlay } from './overlay.ts'
+import { itemIn } from './stored-items.ts'
 
 /** Returns the overlays that count, newest first: none below one that was cleared. */
 export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] {
@@ -9,70 +12,70 @@ export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] 
 }
 
 /**
- * Yields items from `start` in byte order. The newer source hides the older one.
+ * Scans overlays and what lies beneath them together. The newer source hides the older one.
  *
  * @param layers - newest first.
- * @param stored - what lies beneath, from `start` on; null: nothing there counts.
+ * @param stored - what lies beneath, from `scanStart` on; null: nothing there counts.
  */
-export function* mergedItems(
+export function scanLayers(
   layers: readonly Overlay[],
-  stored: Generator<StoredItem, void> | null,
-  start: Key,
-): Generator<StoredItem, void> {
+  stored: Generator<Row, void> | null,
+  options: ScanOptions,
+): StoredItem[] {
+  const { after, limit, bytesMax = Infinity, keysOnly = false } = options
+  const found: StoredItem[] = []
+  let bytes = 0
+  if (limit <= 0) return found
+  for (const [key, newest] of newestVersions(layers, stored, options)) {
+    const item = key === after ? null : itemOf(key, newest, keysOnly)
+    if (item === null) continue
+    found.push(item)
+    bytes += key.length + item.value.length
+    if (found.length >= limit || bytes >= bytesMax) break
+  }
+  return found
+}
+
+/**
+ * Yields the newest version of each key with the prefix, also of a deleted one. It ends at the first other
+ * key, so that a scan does not walk through the deleted keys behind its range.
+ */
+function* newestVersions(
+  layers: readonly Overlay[],
+  stored: Generator<Row, void> | null,
+  options: ScanOptions,
+): Generator<readonly [Key, OverlaidItem | Row], void> {
   const heads = layers.map((overlay) => {
-    const source = overlay.from(start)
+    const source = overlay.from(scanStart(options))
     return { overlay, source, key: nextOf(source) }
   })
   try {
     let below = stored === null ? null : nextOf(stored)
     for (;;) {
-      let least = below?.key ?? null
+      let least = below === null ? null : asKey(below.key)
       for (const { key } of heads) if (key !== null && (least === null || key < least)) least = key
-      if (least === null) return
-      let newest: StoredItem | OverlaidItem | null = null
+      if (least === null || !least.startsWith(options.prefix)) return
+      let overlaid: OverlaidItem | undefined
       for (const head of heads) {
         if (head.key !== least) continue
-        newest ??= head.overlay.items.get(least) ?? null
+        overlaid ??= head.overlay.items.get(least)
         head.key = nextOf(head.source)
       }
-      if (below?.key === least) {
-        newest ??= below
-        below = stored === null ? null : nextOf(stored)
-      }
-      if (newest === null || newest.value === null) continue
-      yield {
-        key: least,
-        value: newest.value,
-        version: newest.version,
-        expiresAtWallMs: newest.expiresAtWallMs,
-      }
+      const newest = overlaid ?? below
+      if (newest !== null) yield [least, newest]
+      // The cursor moves only now, because that ends the life of the row's value.
+      if (stored !== null && below?.key === least) below = nextOf(stored)
     }
   } finally {
     stored?.return() // closes the cursor
   }
 }
 
-/** Takes at most `limit` items, and ends with the item that makes them reach `bytesMax`. */
-export function taken(
-  items: Generator<StoredItem, void>,
-  bounds: {
-    readonly prefix: Key
-    readonly after: Key | null
-    readonly limit: number
-    readonly bytesMax: number
-  },
-): StoredItem[] {
-  const found: StoredItem[] = []
-  let bytes = 0
-  if (bounds.limit <= 0) return found
-  for (const item of items) {
-    if (!item.key.startsWith(bounds.prefix)) break
-    if (item.key === bounds.after) continue
-    found.push(item)
-    bytes += item.key.length + item.value.length
-    if (found.length >= bounds.limit || bytes >= bounds.bytesMax) break
-  }
-  return found
+/** Returns null for a deleted key. */
+function itemOf(key: Key, newest: OverlaidItem | Row, keysOnly: boolean): StoredItem | null {
+  if ('key' in newest) return itemIn(newest, keysOnly)
+  const { value, version, expiresAtWallMs } = newest
+  return value === null ? null : { key, value: keysOnly ? NO_VALUE : value, version, expiresAtWallMs }
 }
 
 function nextOf<Item>(source: Iterator<Item, void>): Item | null {

@@ -1,5 +1,5 @@
-import type { SessionRecord, StoreMeta } from '../../../chain/clean-store.ts'
-import { ExpiryHeap, OrderedKeys } from '../../../chain/memory-store.ts'
+import type { Due, SessionRecord, StoreMeta } from '../../../chain/clean-store.ts'
+import { ExpiryIndex, OrderedKeys } from '../../../chain/memory-store.ts'
 import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
 /** The newest version of a key since the last batch. It changes in place until its overlay is sealed. */
@@ -30,7 +30,7 @@ export class Overlay {
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
   readonly #keys = new OrderedKeys()
-  readonly #expiries = new ExpiryHeap()
+  readonly #expiries = new ExpiryIndex()
   #bytes = 0
   #cleared = false
   #touched = false
@@ -86,11 +86,11 @@ export class Overlay {
 
   /** Yields the keys from `start` in byte order, deleted ones included. */
   from(start: Key): Generator<Key, void> {
-    return this.#keys.from(start, (key) => this.items.has(key))
+    return this.#keys.from(start)
   }
 
-  due(wallMs: Millis, limit: number, isHidden: (key: Key) => boolean) {
-    return this.#expiries.until(wallMs, limit, isHidden)
+  due(wallMs: Millis, from: Due): Generator<Due, void> {
+    return this.#expiries.until(wallMs, from)
   }
 }
 

@@ -1,16 +1,21 @@
-import { createHash } from 'node:crypto'
-import type { Key } from '../../../protocol/ids.ts'
-
 /**
  * Keys as LMDB stores them. At its best page size for small values (4 KiB), LMDB takes keys of 1 to 1,978
- * bytes, and never more than 4,026. Ours have 0 to 4,096.
+ * bytes. Ours have 0 to 4,096, and an index puts a time before them.
  *
- * A first byte makes the empty key legal. A long key is cut, and a hash of its rest appended. So it keeps its
- * place among all keys except those with the same first 1,940 bytes. Those lie side by side, and a reader
- * sorts such a group by the whole key, which is stored with the value.
+ * A first byte makes the empty key legal. A long key is cut into segments, which form a tree like the
+ * directories of a path. Each segment but the last has a *marker* row, which sorts exactly where the keys
+ * that go on after this segment belong. What follows a marker is in the database `tails`, behind a hash of
+ * everything before it. So a key is found with one lookup, and keys are read in their order one at a time,
+ * however many of them begin alike.
+ *
+ *     items:  A              the key A, which has exactly one segment
+ *     items:  A, 0           marker
+ *     tails:  hash(A), b     the key Ab
+ *     tails:  hash(A), c     the key Ac
  */
-const SHORT_KEY_BYTES_MAX = 1940
-const HASH_BYTES = 16
+import { createHash } from 'node:crypto'
+
+export const SEGMENT_BYTES = 1940
 const FIRST_BYTE = 1
 
 /**
@@ -19,18 +24,26 @@ const FIRST_BYTE = 1
  */
 export type PhysicalKey = string
 
-export const isLong = (key: Key) => key.length > SHORT_KEY_BYTES_MAX
+export const isLong = (key: string) => key.length > SEGMENT_BYTES
 
-export function physicalKey(key: Key): PhysicalKey {
-  if (!isLong(key)) return key
-  const rest = createHash('sha256').update(key.slice(SHORT_KEY_BYTES_MAX), 'latin1').digest()
-  return groupOf(key) + rest.toString('latin1', 0, HASH_BYTES)
+/** Returns the marker for the first segment of a long key. It is one byte longer than any segment. */
+export const markerOf = (key: string): string => `${key.slice(0, SEGMENT_BYTES)}\0`
+
+/** Keys that are used together often begin alike, and a comparison costs less than a hash. */
+let lastHashed = { parent: '', segment: '', hash: '' }
+
+/**
+ * Returns what the rows in `tails` begin with that follow a segment.
+ *
+ * @param parent - the same for the segment before it. For a first segment, it is the name of the database.
+ */
+export function branchOf(parent: string, segment: string): string {
+  if (lastHashed.segment !== segment || lastHashed.parent !== parent) {
+    const hash = createHash('sha256').update(parent, 'latin1').update(segment, 'latin1').digest()
+    lastHashed = { parent, segment, hash: hash.toString('latin1') }
+  }
+  return lastHashed.hash
 }
-
-export const isLongPhysical = (key: PhysicalKey) => key.length === SHORT_KEY_BYTES_MAX + HASH_BYTES
-
-/** Returns the common part of long keys that lie side by side. It is a short key, and sorts before them. */
-export const groupOf = (key: string) => key.slice(0, SHORT_KEY_BYTES_MAX)
 
 /** Encodes a number from 0 to 2^53 as eight bytes that sort like the numbers. */
 export function orderedNumber(value: number): string {

@@ -1,22 +1,35 @@
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 
 /** The sub-databases of a store's file. A prepared write names one by its place in this list. */
-export const DATABASES = ['items', 'expiries', 'sessions', 'state'] as const
+export const DATABASES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
 export type DatabaseName = (typeof DATABASES)[number]
+
+/** A row that stands for the long keys which go on after one segment (see `physical-keys.ts`). */
+export interface Marker {
+  readonly database: DatabaseName
+  readonly row: PhysicalKey
+  /** What their rows in `tails` begin with. */
+  readonly branch: string
+}
 
 const CHUNK_BYTES = 256 * 1024
 const HEADER_BYTES = 7
 const REMOVAL = -1
+/** This is added to the number of the database if the write updates a marker. */
+const MARKER_FLAG = 0x80
 
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
  * Each write has the number of its database (1 byte), the lengths of its key (2) and its value (4; -1 for a
- * removal), the key and the value.
+ * removal), the key and the value. The update of a marker has its branch as the value. The writer puts the
+ * marker if any row of `tails` begins with the branch, and removes it otherwise.
  */
 export class PreparedWrites {
   readonly #full: Uint8Array<ArrayBuffer>[] = []
   #chunk = Buffer.allocUnsafeSlow(0)
   #used = 0
+  /** The markers to update at the end, by their branch. Each comes after the marker that leads to it. */
+  readonly #markers = new Map<string, Marker>()
 
   put(database: DatabaseName, key: PhysicalKey, value: Uint8Array): void {
     this.reserve(database, key, value.length).set(value)
@@ -24,20 +37,30 @@ export class PreparedWrites {
 
   /** Adds a put. @returns the place that the caller must fill with the value. */
   reserve(database: DatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
-    this.#add(database, key, valueBytes)
+    this.#add(DATABASES.indexOf(database), key, valueBytes)
     return this.#chunk.subarray(this.#used - valueBytes, this.#used)
   }
 
   remove(database: DatabaseName, key: PhysicalKey): void {
-    this.#add(database, key, REMOVAL)
+    this.#add(DATABASES.indexOf(database), key, REMOVAL)
   }
 
-  /** All writes so far, in their order. No two chunks share memory, and no write spans two chunks. */
-  get chunks(): Uint8Array<ArrayBuffer>[] {
+  /** Notes that a key behind this marker is put or removed. */
+  updateMarker(marker: Marker): void {
+    this.#markers.set(marker.branch, marker)
+  }
+
+  /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
+  end(): Uint8Array<ArrayBuffer>[] {
+    // A marker in `tails` counts as a row of the marker before it, so it is updated first.
+    for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
+      this.#add(DATABASES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
+      PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)
+    }
     return this.#used === 0 ? this.#full : [...this.#full, this.#chunk.subarray(0, this.#used)]
   }
 
-  #add(database: DatabaseName, key: PhysicalKey, valueBytes: number): void {
+  #add(kind: number, key: PhysicalKey, valueBytes: number): void {
     const keyBytes = 1 + key.length
     const bytes = HEADER_BYTES + keyBytes + Math.max(valueBytes, 0)
     if (this.#used + bytes > this.#chunk.length) {
@@ -46,7 +69,7 @@ export class PreparedWrites {
       this.#used = 0
     }
     const [chunk, at] = [this.#chunk, this.#used]
-    chunk.writeUInt8(DATABASES.indexOf(database), at)
+    chunk.writeUInt8(kind, at)
     chunk.writeUInt16LE(keyBytes, at + 1)
     chunk.writeInt32LE(valueBytes, at + 3)
     PHYSICAL_KEY_ENCODER.writeKey(key, chunk, at + HEADER_BYTES)

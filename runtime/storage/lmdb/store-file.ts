@@ -6,22 +6,24 @@ import type { SessionRecord } from '../../../chain/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { checkRoom } from '../disk-space.ts'
 import { FormatError } from '../format-error.ts'
+import { convertFormat2 } from './format-2.ts'
+import { type BinaryDatabase, openBinary, type Transaction } from './ordered-table.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { PreparedWrites } from './prepared-writes.ts'
+import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
-import { openBinary, StoredExpiries, StoredItems, type Transaction } from './stored-items.ts'
+import { StoredExpiries, StoredItems } from './stored-items.ts'
 import { runInWriter } from './writer-thread.ts'
 
-const FORMAT = 2
+const FORMAT = 3
 const PAGE_BYTES = 4096
 /**
  * This is address space, not memory. The library maps more once the file outgrows it, but each doubling of
  * the file would leave the old map in place, and the resident size would count the same pages again.
  */
 const MAP_BYTES = 64 * 1024 ** 3
-/** One turn encodes this many keys, which takes about a millisecond. */
-const KEYS_PER_TURN = 1024
+/** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
+const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
 /** The names are LMDB's own. */
@@ -33,15 +35,36 @@ const fileOptions = (path: string) =>
     noSubdir: false,
     pageSize: PAGE_BYTES,
     mapSize: MAP_BYTES,
-    maxDbs: 4,
+    maxDbs: DATABASES.length,
     encoding: 'binary',
   }) as const
 
+/** @throws {FormatError} the file has a format that this version cannot read. It is left as it is. */
 function openFile(path: string) {
   const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
-  const [sessions, state] = [openBinary(root, 'sessions'), openBinary(root, 'state')]
-  return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
+  try {
+    const state = openBinary(root, 'state')
+    const meta = metaIn(state)
+    if (meta?.format === 2) convertFormat2(root, (writes) => putMeta({ ...meta, format: FORMAT }, writes))
+    else if (meta !== null && meta.format !== FORMAT)
+      throw new FormatError(`the store in ${path}`, meta.format, `formats 2 and ${FORMAT}`)
+    const sessions = openBinary(root, 'sessions')
+    return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
+  } catch (error) {
+    void root.close()
+    throw error
+  }
 }
+
+type StoredMeta = OverlayMeta & { readonly format: number }
+
+function metaIn(state: BinaryDatabase): StoredMeta | null {
+  const bytes = state.get(META_KEY)
+  return bytes === undefined ? null : (JSON.parse(Buffer.from(bytes).toString()) as StoredMeta)
+}
+
+const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
+  writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
 
 /** The LMDB file of one store: items, expiries, client sessions, and the position that they stand for. */
 export class StoreFile {
@@ -79,16 +102,9 @@ export class StoreFile {
     return this.#opened
   }
 
-  /**
-   * Returns null where no batch has been written yet. @throws {FormatError} another version has written the
-   * file.
-   */
+  /** Returns null where no batch has been written yet. */
   readMeta(): OverlayMeta | null {
-    const bytes = this.#file.state.get(META_KEY)
-    if (bytes === undefined) return null
-    const { format, ...meta } = JSON.parse(Buffer.from(bytes).toString()) as OverlayMeta & { format: number }
-    if (format !== FORMAT) throw new FormatError(`the store in ${this.#path}`, format, `format ${FORMAT}`)
-    return meta
+    return metaIn(this.#file.state)
   }
 
   *readSessions(): Generator<SessionRecord, void> {
@@ -108,7 +124,7 @@ export class StoreFile {
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
     await runInWriter(async () => {
-      const { chunks } = await prepared(batch, isUrgent)
+      const chunks = await prepared(batch, isUrgent)
       if (!this.exists) checkRoom(this.#path)
       return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
     })
@@ -124,17 +140,20 @@ export class StoreFile {
 
 async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: () => boolean) {
   const writes = new PreparedWrites()
-  let count = 0
+  let [keys, bytes] = [0, 0]
   for (const [key, item] of overlay.items) {
     prepareItem(key, item, writes)
-    if (++count % KEYS_PER_TURN === 0 && !isUrgent()) await nextTurn()
+    bytes += key.length + (item.value?.length ?? 0)
+    if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
+    keys = bytes = 0
+    await nextTurn()
   }
   for (const [session, record] of sessions) {
     if (record === null) writes.remove('sessions', orderedNumber(session))
     else writes.put('sessions', orderedNumber(session), encodeSession(record))
   }
-  writes.put('state', META_KEY, Buffer.from(JSON.stringify({ format: FORMAT, ...meta })))
-  return writes
+  putMeta({ format: FORMAT, ...meta }, writes)
+  return writes.end()
 }
 
 function prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {

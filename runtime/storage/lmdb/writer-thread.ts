@@ -73,7 +73,7 @@ function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
   // It is started from the text of a function, so that no file has to be found beside a bundle.
-  const source = `(${serveJobs})(${parts})`
+  const source = `(${serveJobs})(${parts}, ${writeChunks})`
   const workerData: WorkerData = { names: DATABASES, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
@@ -87,11 +87,50 @@ function awaitJob(): void {
   if (Atomics.wait(busy, 0, 1, EXIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
 }
 
+type Database = Lmdb.Database<Uint8Array, Buffer>
+
+/**
+ * Carries out prepared writes within a transaction. `PreparedWrites` describes their layout. It runs in the
+ * writing thread, so it must use nothing else of this file.
+ *
+ * @param databases - those of `DATABASES`, opened with binary keys.
+ */
+export function writeChunks(
+  databases: readonly Database[],
+  chunks: readonly Uint8Array<ArrayBuffer>[],
+): void {
+  const tails = databases.at(-1) as Database
+  for (const { buffer, length } of chunks) {
+    const chunk = Buffer.from(buffer, 0, length)
+    for (let at = 0; at < length; ) {
+      const kind = chunk.readUInt8(at)
+      const database = databases[kind & 0x7f] as Database
+      const valueAt = at + 7 + chunk.readUInt16LE(at + 1)
+      const valueBytes = chunk.readInt32LE(at + 3)
+      const key = chunk.subarray(at + 7, valueAt)
+      at = valueAt + Math.max(valueBytes, 0)
+      const value = chunk.subarray(valueAt, at)
+      if (valueBytes < 0) database.removeSync(key)
+      else if (kind < 0x80) database.putSync(key, value)
+      else {
+        const [next] = tails.getKeys({ start: value, limit: 1 })
+        if (next !== undefined && value.equals(next.subarray(0, valueBytes)))
+          database.putSync(key, Buffer.alloc(0))
+        else database.removeSync(key)
+      }
+    }
+  }
+}
+
 /** Runs in the writing thread, so it must use nothing else of this file. */
-function serveJobs(threads: typeof Threads, lmdb: typeof Lmdb, os: typeof Os): void {
+function serveJobs(
+  threads: typeof Threads,
+  lmdb: typeof Lmdb,
+  os: typeof Os,
+  write: typeof writeChunks,
+): void {
   const port = threads.parentPort as Threads.MessagePort
   const { names, busy }: WorkerData = threads.workerData
-  type Database = Lmdb.Database<Uint8Array, Buffer>
   const files = new Map<string, { root: Lmdb.RootDatabase; databases: Database[] }>()
   try {
     // Elsewhere, this would change the whole process. Five steps still leave it a quarter of a busy core.
@@ -107,19 +146,6 @@ function serveJobs(threads: typeof Threads, lmdb: typeof Lmdb, os: typeof Os): v
     return { root, databases }
   }
 
-  // `PreparedWrites` describes the layout.
-  function writeChunk(databases: readonly Database[], chunk: Buffer): void {
-    for (let at = 0; at < chunk.length; ) {
-      const database = databases[chunk.readUInt8(at)] as Database
-      const valueAt = at + 7 + chunk.readUInt16LE(at + 1)
-      const valueBytes = chunk.readInt32LE(at + 3)
-      const key = chunk.subarray(at + 7, valueAt)
-      at = valueAt + Math.max(valueBytes, 0)
-      if (valueBytes < 0) database.removeSync(key)
-      else database.putSync(key, chunk.subarray(valueAt, at))
-    }
-  }
-
   function run(job: Job): void {
     if (job.type === 'close') {
       void files.get(job.file.path)?.root.close()
@@ -129,7 +155,7 @@ function serveJobs(threads: typeof Threads, lmdb: typeof Lmdb, os: typeof Os): v
     const { root, databases } = files.get(job.file.path) ?? open(job.file)
     root.transactionSync(() => {
       if (job.clears) for (const database of databases) database.clearSync()
-      for (const { buffer, length } of job.chunks) writeChunk(databases, Buffer.from(buffer, 0, length))
+      write(databases, job.chunks)
     })
   }
 

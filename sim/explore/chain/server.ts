@@ -170,6 +170,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
       sessionsScannedAt: 'skip', // no session lapses so soon
       sessionHeard: 'skip',
+      background: 'skip', // no key expires here, and no collection ends
+      verdicts: 'skip',
     },
     open: (value) => {
       if (value instanceof Log) return openLog(value)

@@ -239,7 +239,7 @@ const delegatedValue = fc.record({
   values: fc.tuple(orNull(versioned)),
   committed: fc.constant(true),
   at: seq,
-  delegation: fc.record({ ms: count, recalls: count }),
+  delegation: fc.record({ ms: count, recalls: count, keyMs: count }, { requiredKeys: ['ms', 'recalls'] }),
 })
 
 export const serverMessage: Arbitrary<ServerMessage> = one<ServerMessage>(
@@ -354,6 +354,8 @@ const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
   fc.record({ type: kind('config-request'), epoch }),
   fc.record({ type: kind('other'), epoch, body: bytes }),
   fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
+  fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
+  fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),
   fc.record({ type: kind('slots-unwritten'), epoch, query: count }),
   fc.record({ type: kind('slots-request'), epoch, chain, question: count, move: count, ...movedUpTo }),
   fc.record({

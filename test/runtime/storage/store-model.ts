@@ -1,5 +1,6 @@
 import type {
   CleanStore,
+  Due,
   SessionRecord,
   SessionResults,
   SessionUse,
@@ -89,12 +90,13 @@ export class StoreModel implements CleanStore {
     this.meta = { ...this.meta, ...meta }
   }
 
-  expired(wallMs: Millis, limit: number): Key[] {
+  expired(wallMs: Millis, limit: number, from?: Due): Due[] {
     return this.items()
-      .filter((item) => item.expiresAtWallMs > 0 && item.expiresAtWallMs <= wallMs)
-      .sort((a, b) => a.expiresAtWallMs - b.expiresAtWallMs)
+      .map(({ key, expiresAtWallMs: at }) => ({ key, at }))
+      .filter(({ at }) => at > 0 && at <= wallMs)
+      .filter(({ key, at }) => from === undefined || at > from.at || (at === from.at && key >= from.key))
+      .sort((a, b) => a.at - b.at)
       .slice(0, limit)
-      .map(({ key }) => key)
   }
 
   session(session: SessionId): SessionRecord | null {

@@ -1,0 +1,62 @@
+/**
+ * Converts a store of format 2, which release 0.2.0 wrote. The formats differ only in keys of more than 1,940
+ * bytes. Format 2 kept such a key under its first 1,940 bytes and a hash of the rest, and had the whole key
+ * in the value. So a scan had to read and sort all keys with the same beginning.
+ */
+import type { RootDatabase } from 'lmdb'
+import { type BinaryDatabase, OrderedTable, openBinary } from './ordered-table.ts'
+import { isLong, ORDERED_NUMBER_BYTES, type PhysicalKey } from './physical-keys.ts'
+import { DATABASES, PreparedWrites } from './prepared-writes.ts'
+import { STAMP_BYTES } from './stored-items.ts'
+import { writeChunks } from './writer-thread.ts'
+
+/** Rows that are held in memory together. */
+const ROWS_AT_ONCE = 1024
+
+/**
+ * Converts the file in one transaction, so that it has one format or the other after any crash.
+ *
+ * @param putFormat - prepares the write that names the new format.
+ */
+export function convertFormat2(root: RootDatabase, putFormat: (writes: PreparedWrites) => void): void {
+  const databases = DATABASES.map((name) => root.openDB<Uint8Array, Buffer>({ name, keyEncoding: 'binary' }))
+  const write = (prepare: (writes: PreparedWrites) => void) => {
+    const writes = new PreparedWrites()
+    prepare(writes)
+    writeChunks(databases, writes.end())
+  }
+  const [items, expiries] = [openBinary(root, 'items'), openBinary(root, 'expiries')]
+  root.transactionSync(() => {
+    for (const [row, value] of longRows(items)) write((writes) => convertItem(row, value, writes))
+    for (const [row, value] of longRows(expiries)) write((writes) => convertExpiry(row, value, writes))
+    write(putFormat)
+  })
+}
+
+/** Yields the rows that are longer than a segment. It meets no new marker: those lie behind it. */
+function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, Buffer], void> {
+  for (let start = ''; ; ) {
+    const rows = [...database.getKeys({ start, limit: ROWS_AT_ONCE })]
+    for (const row of rows.filter(isLong)) yield [row, database.getBinary(row) as Buffer]
+    if (rows.length < ROWS_AT_ONCE) return
+    start = `${rows.at(-1)}\0`
+  }
+}
+
+/** The old value has version and expiry, then the length of the key, the key, and the client's value. */
+function convertItem(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
+  const keyAt = STAMP_BYTES + 2
+  const valueAt = keyAt + old.readUInt16LE(STAMP_BYTES)
+  const key = old.toString('latin1', keyAt, valueAt)
+  writes.remove('items', row)
+  const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + old.length - valueAt, writes)
+  old.copy(bytes, 0, 0, STAMP_BYTES)
+  old.copy(bytes, STAMP_BYTES, valueAt)
+}
+
+/** The old value is the key if that was cut. It is empty if only the time has made the row long. */
+function convertExpiry(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
+  const whole = old.length === 0 ? row : row.slice(0, ORDERED_NUMBER_BYTES) + old.toString('latin1')
+  writes.remove('expiries', row)
+  OrderedTable.reserve('expiries', whole, 0, writes)
+}

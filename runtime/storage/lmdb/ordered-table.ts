@@ -1,0 +1,127 @@
+import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
+import {
+  branchOf,
+  isLong,
+  markerOf,
+  PHYSICAL_KEY_ENCODER,
+  type PhysicalKey,
+  SEGMENT_BYTES,
+} from './physical-keys.ts'
+import type { DatabaseName, Marker, PreparedWrites } from './prepared-writes.ts'
+
+/** A sub-database of byte strings. */
+export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
+
+/** The library does not export this type by name. */
+export type Transaction = ReturnType<RootDatabase['useReadTransaction']>
+
+type TableName = 'items' | 'expiries'
+
+/** A key with its value. The next read reuses the memory of the value. */
+export interface Row {
+  readonly key: string
+  readonly value: Buffer
+}
+
+/** The rows that follow one marker, or the rows of the table's own database. */
+interface Level {
+  /** The segments before these rows. */
+  readonly before: string
+  /** What the rows in `tails` begin with; empty for the table's own database. */
+  readonly branch: string
+}
+
+/** This encoder lets a cursor hand out the library's own buffer. Otherwise it allocates one per value. */
+const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+
+export function openBinary(
+  root: RootDatabase,
+  name: DatabaseName,
+  encoder?: typeof UNCOPIED,
+): BinaryDatabase {
+  // The library's type of these options lacks `keyEncoder`, which it documents for every database.
+  const options: RootDatabaseOptions & { name: string } = {
+    name,
+    encoding: 'binary',
+    ...(encoder && { encoder }),
+    keyEncoder: PHYSICAL_KEY_ENCODER,
+  }
+  return root.openDB<Uint8Array, PhysicalKey>(options)
+}
+
+/** Keeps values under keys of any length, in the order of the keys. `physical-keys.ts` has the layout. */
+export class OrderedTable {
+  readonly #name: TableName
+  readonly #own: BinaryDatabase
+  readonly #tails: BinaryDatabase
+
+  constructor(root: RootDatabase, name: TableName) {
+    this.#name = name
+    this.#own = openBinary(root, name, UNCOPIED)
+    this.#tails = openBinary(root, 'tails', UNCOPIED)
+  }
+
+  /** Returns the value of a key. The next read reuses its memory. */
+  get(key: string): Buffer | undefined {
+    return isLong(key) ? this.#tails.getBinaryFast(pathOf(this.#name, key).row) : this.#own.getBinaryFast(key)
+  }
+
+  /** Size of the pages in use, with the long keys of all tables. The file itself never shrinks. */
+  get bytes(): number {
+    return bytesOf(this.#own) + bytesOf(this.#tails)
+  }
+
+  /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
+  from(start: string, transaction?: Transaction): Generator<Row, void> {
+    return this.#rows({ before: '', branch: '' }, start, transaction)
+  }
+
+  *#rows({ before, branch }: Level, start: string, transaction?: Transaction): Generator<Row, void> {
+    const first = branch + (isLong(start) ? markerOf(start) : start)
+    const range = { start: first, ...(transaction !== undefined && { transaction }) }
+    for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).getRange(range)) {
+      if (!row.startsWith(branch)) return
+      const rest = row.slice(branch.length)
+      if (!isLong(rest)) {
+        yield { key: before + rest, value: value as Buffer }
+        continue
+      }
+      const segment = rest.slice(0, SEGMENT_BYTES)
+      const below = { before: before + segment, branch: branchOf(branch || this.#name, segment) }
+      yield* this.#rows(below, start.startsWith(segment) ? start.slice(SEGMENT_BYTES) : '', transaction)
+    }
+  }
+
+  /** Prepares a put. @returns the place that the caller must fill with the value. */
+  static reserve(name: TableName, key: string, valueBytes: number, writes: PreparedWrites): Buffer {
+    if (!isLong(key)) return writes.reserve(name, key, valueBytes)
+    const { row, markers } = pathOf(name, key)
+    for (const marker of markers) writes.updateMarker(marker)
+    return writes.reserve('tails', row, valueBytes)
+  }
+
+  static remove(name: TableName, key: string, writes: PreparedWrites): void {
+    if (!isLong(key)) return writes.remove(name, key)
+    const { row, markers } = pathOf(name, key)
+    for (const marker of markers) writes.updateMarker(marker)
+    writes.remove('tails', row)
+  }
+}
+
+/** Returns the row of a long key in `tails`, and the markers that lead to it. */
+function pathOf(name: TableName, key: string): { readonly row: PhysicalKey; readonly markers: Marker[] } {
+  const markers: Marker[] = []
+  let [branch, rest] = ['', key]
+  while (isLong(rest)) {
+    const row = branch + markerOf(rest)
+    branch = branchOf(branch || name, rest.slice(0, SEGMENT_BYTES))
+    markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
+    rest = rest.slice(SEGMENT_BYTES)
+  }
+  return { row: branch + rest, markers }
+}
+
+function bytesOf(database: BinaryDatabase): number {
+  const stats = database.getStats() as Record<'pageSize' | 'treeLeafPageCount' | 'overflowPages', number>
+  return stats.pageSize * (stats.treeLeafPageCount + stats.overflowPages)
+}

@@ -1,0 +1,145 @@
+/** A client that puts keys with a short time to live, and reads them around their end in every way. */
+import { type OperationResult, READ_POLICIES } from '../../client/core/events.ts'
+import type { ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
+import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
+import type { SimProcess } from '../kernel/process.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { must } from '../rules/violation.ts'
+import { type Drawn, getOf } from './kv-operations.ts'
+import { answerOf, asProcedure } from './procedures.ts'
+import type { SimClient } from './sim-client.ts'
+
+interface ExpiringKeysOptions {
+  readonly client: SimClient
+  readonly rng: Rng
+  /** Returns the processes of all data servers. */
+  readonly servers: () => readonly SimProcess[]
+  /** Whether replicas ask the head about a key that is past its time. Those of a quorum do not. */
+  readonly asksHead: boolean
+}
+
+/** One key, from its only write to its last read. */
+interface Followed {
+  readonly key: Key
+  readonly inHash: boolean
+  readonly readsLeft: number
+  /** When it expires, once a read has shown that. */
+  readonly expiresAtWallMs: number | null
+  readonly wasAbsent: boolean
+}
+
+const LIVES_MS = [5, 800] as const
+const READS_MAX = 5
+/** The longest rest before a read or the next key, unless a read waits for the end of its key. */
+const REST_MS = 300
+const TIMEOUT_MS = 5_000
+
+export class ExpiringKeys {
+  readonly #options: ExpiringKeysOptions
+  readonly #rng: Rng
+  #keys = 0
+  #finishing = false
+
+  constructor(options: ExpiringKeysOptions) {
+    this.#options = options
+    this.#rng = options.rng
+  }
+
+  start(): void {
+    this.#options.client.boot()
+    this.#after(0, () => this.#put())
+  }
+
+  /** Begins no new operation. */
+  finish(): void {
+    this.#finishing = true
+  }
+
+  #after(ms: number, next: () => void): void {
+    this.#options.client.process.timers.after(ms, () => {
+      if (!this.#finishing) next()
+    })
+  }
+
+  #put(): void {
+    const rng = this.#rng
+    const [key, inHash] = [asKey(`expiring ${++this.#keys}.`), rng.chance(0.3)]
+    const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
+    const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
+    const drawn: Drawn = { type: 'write', input: { f: 'put', key, value: '1' }, command: plain }
+    const { command } = inHash ? asProcedure(drawn, true) : drawn
+    const followed = {
+      key,
+      inHash,
+      readsLeft: rng.below(READS_MAX + 1),
+      expiresAtWallMs: null,
+      wasAbsent: false,
+    }
+    this.#options.client.submit(
+      { type: 'write', command, ...sending(key) },
+      { done: () => this.#goOn(followed), failed: () => this.#goOn({ ...followed, readsLeft: 0 }) },
+    )
+  }
+
+  /** Half of the reads come just when the slowest clock reaches the end of the key. */
+  #goOn(followed: Followed): void {
+    const restMs = this.#rng.fraction() * REST_MS
+    if (followed.readsLeft === 0) return this.#after(restMs, () => this.#put())
+    const leftMs = (followed.expiresAtWallMs ?? 0) - this.#slowestClock()()
+    const waits = leftMs > 0 && leftMs < 5 * REST_MS && this.#rng.chance(0.5)
+    this.#after(waits ? leftMs * 1.1 + 2 : restMs / 10, () => this.#read(followed))
+  }
+
+  #read(followed: Followed): void {
+    const { key, inHash } = followed
+    const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'procedure'] as const)
+    const plain = getOf(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
+    const drawn = way === 'procedure' ? asProcedure(plain, inHash) : plain
+    const command: ReadCommand =
+      way === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
+    const began = this.#slowestClock()
+    const next = { ...followed, readsLeft: followed.readsLeft - 1 }
+    const policy = this.#rng.pick(READ_POLICIES)
+    const done = (result: OperationResult) => {
+      const answer = answerOf(drawn, result)
+      const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
+      // The chain that a scan was sent to may no longer have the key's slot.
+      if (found === null && way === 'scan') return this.#goOn(next)
+      this.#check(followed, found, began())
+      this.#goOn({ ...next, expiresAtWallMs: found?.expiresAtWallMs ?? null, wasAbsent: found === null })
+    }
+    this.#options.client.submit(
+      { type: 'read', command, consistency: { type: 'strong' }, policy, ...sending(key) },
+      { done, failed: () => this.#goOn(next) },
+    )
+  }
+
+  /**
+   * Returns a function that gives a time which every server's wall clock had reached at this call, and has
+   * not fallen below since.
+   */
+  #slowestClock(): () => number {
+    const clocks = this.#options.servers().map((process) => ({ process, ms: process.unskewedWallMs() }))
+    return () => Math.min(...clocks.map(({ process, ms }) => ms + process.leastWallSkewMs))
+  }
+
+  #check({ key, wasAbsent }: Followed, found: Versioned | null, beganWallMs: number): void {
+    if (found === null) return
+    const { name } = this.#options.client.process
+    must('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)
+    must(
+      'ExpiryByHead',
+      // A delegation's time is rounded to whole milliseconds, and so are the clocks.
+      !this.#options.asksHead || found.expiresAtWallMs >= beganWallMs - 1,
+      name,
+      () => `"${key}" is shown ${beganWallMs - found.expiresAtWallMs} ms after its end, by the slowest clock`,
+    )
+  }
+}
+
+const sending = (key: Key) => ({
+  destination: { type: 'slot', slot: slotOf(key) } as const,
+  timeoutMs: TIMEOUT_MS,
+  bytes: 64,
+})

@@ -1,0 +1,116 @@
+/** Each step of background work has a budget in items and in bytes. The tests count what the store reads. */
+import { describe, expect, test } from 'vitest'
+import { graveOf, partsOf } from '../../protocol/collections.ts'
+import { entryBytes } from '../../protocol/entry.ts'
+import { asChainId, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
+import { slotOf } from '../../protocol/slots.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const limits = { backgroundItemsMax: 200, backgroundBytesMax: 300_000 }
+const COUNT = 3000
+const SLOT = slotOf(asKey('{t}'))
+const MOVED = { number: 1, with: asChainId('c1') }
+const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
+
+function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
+  for (let i = 0; i < members; i++) head.seed(`${partsOf(asKey(key), asSeq(1))}s1234${i}`, 0, value)
+  head.seed(graveOf(asKey(key), asSeq(1)))
+}
+
+describe.each([
+  ['small items', '{t}', new Uint8Array(1)],
+  ['long keys', '{t}'.padEnd(4000, '.'), new Uint8Array(1)],
+  ['large values', '{t}', new Uint8Array(100_000)],
+])('%s', (_name, prefix, value) => {
+  function expectSmallSteps(head: LoneHead, isDone: () => boolean): void {
+    for (let tick = 0; tick < 100 && !isDone(); tick++) head.tick()
+    expect(isDone()).toBe(true)
+    // A key is read from an index and then by itself, and an index is read a page ahead.
+    expect(head.mostRead.items).toBeLessThan(3 * limits.backgroundItemsMax)
+    expect(head.mostRead.bytes).toBeLessThan(3 * limits.backgroundBytesMax)
+    expect(Math.max(...head.entries.map(({ writes }) => writes.length))).toBeLessThanOrEqual(200)
+    expect(Math.max(...head.entries.map(entryBytes))).toBeLessThan(1.1 * limits.backgroundBytesMax)
+  }
+
+  test('expire in small steps', () => {
+    const head = new LoneHead({ limits })
+    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, 500, value)
+    expectSmallSteps(head, () => head.store.keyCount === 0)
+  })
+
+  test('of a dead collection are deleted in small steps, and its grave last', () => {
+    const head = new LoneHead({ limits })
+    seedDeadSet(head, prefix, COUNT, value)
+    expectSmallSteps(head, () => !head.store.hasParts)
+    const deleted = head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))
+    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, graveOf(asKey(prefix), asSeq(1))])
+  })
+
+  test('of slots that have moved are deleted in small steps', () => {
+    const head = new LoneHead({ limits })
+    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, 0, value)
+    head.configure({ moved: MOVED, slots: OTHER_SLOTS })
+    expectSmallSteps(head, () => head.store.keyCount === 0)
+  })
+})
+
+test('background work waits while its entries do not commit', () => {
+  const head = new LoneHead({ limits })
+  for (let i = 0; i < COUNT; i++) head.seed(`k${i}`, 500)
+  for (let tick = 0; tick < 20; tick++) head.run({ type: 'tick' })
+  expect(head.entries).toHaveLength(4)
+})
+
+test('a key expires while the entries that delete a large collection wait', () => {
+  const head = new LoneHead({ limits })
+  seedDeadSet(head, 'set', COUNT)
+  head.seed('lock', 2000)
+  for (let tick = 0; tick < 20; tick++) head.run({ type: 'tick' })
+  head.setClock(2000)
+  head.run({ type: 'tick' })
+  head.commit()
+  expect([head.has('lock'), head.store.hasParts]).toEqual([false, true])
+})
+
+test('a dead collection is deleted behind many that are being copied from another chain', () => {
+  const head = new LoneHead({ chain: 'c1', limits })
+  const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, SLOT]] } as const
+  head.configure({ moving, slots: [[SLOT + 1, 16_383]] })
+  for (let i = 0; i < 1100; i++) seedDeadSet(head, `{t}${i}`, 1)
+  const own =
+    Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`).find((key) => slotOf(asKey(key)) > SLOT) ??
+    ''
+  seedDeadSet(head, own, 1)
+  head.tick()
+  expect(head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))).toHaveLength(2)
+  expect(head.has(graveOf(asKey(own), asSeq(1)))).toBe(false)
+})
+
+test('idle client sessions are found and ended in small steps', () => {
+  const head = new LoneHead({ limits })
+  for (let i = 1; i <= COUNT; i++)
+    head.store.putSnapshotSession({ session: asSessionId(i), owner: '', lastSeq: NO_SEQ, origins: [] })
+  for (const ms of [100_000, 10_000_000]) {
+    head.setClock(ms)
+    head.tick()
+  }
+  expect(head.store.sessionCount).toBe(0)
+  expect(head.mostRead.items).toBeLessThanOrEqual(limits.backgroundItemsMax)
+})
+
+test('the source of a move looks at a bounded part of its log for one page, also if other slots fill it', () => {
+  const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: OTHER_SLOTS } as const
+  const [source, target] = [new LoneHead({ limits }), new LoneHead({ chain: 'c1' })]
+  source.configure({ moving })
+  target.configure({ moving, slots: [] })
+  source.hear(target)
+  const expiry = { type: 'keep' } as const
+  for (let i = 0; i < 200; i++) {
+    const key = asKey(`{t}${i}`.padEnd(4000, '.'))
+    source.write({ type: 'put', key, value: new Uint8Array(1), expiry, condition: null })
+  }
+  source.commit()
+  target.hear(source)
+  source.hear(target)
+  expect(source.told).toMatchObject([{ upTo: { seq: limits.backgroundBytesMax / 4000 } }])
+})

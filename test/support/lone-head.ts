@@ -1,0 +1,151 @@
+import type { ScanOptions, StoredItem } from '../../chain/clean-store.ts'
+import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
+import { MemoryStore } from '../../chain/memory-store.ts'
+import type { Procedures } from '../../chain/procedures.ts'
+import { createReplica, type Replica } from '../../chain/state.ts'
+import { step } from '../../chain/step.ts'
+import { OPERATORS } from '../../protocol/access.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { type ReadCommand, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asSeq,
+  asServerId,
+  type SessionId,
+} from '../../protocol/ids.ts'
+
+const [self, incarnation] = [asServerId('n1'), asIncarnation(1)]
+
+/** Counts what is read from it. */
+class CountingStore extends MemoryStore {
+  read = { items: 0, bytes: 0 }
+
+  #count(bytes: number): void {
+    this.read.items++
+    this.read.bytes += bytes
+  }
+
+  override get(key: StoredItem['key']) {
+    const found = super.get(key)
+    this.#count(found?.value.length ?? 0)
+    return found
+  }
+
+  override scan(options: ScanOptions) {
+    const found = super.scan(options)
+    for (const { key, value } of found) this.#count(key.length + value.length)
+    return found
+  }
+
+  override expired(...args: Parameters<MemoryStore['expired']>) {
+    const found = super.expired(...args)
+    for (const { key } of found) this.#count(key.length)
+    return found
+  }
+
+  override sessionsAfter(after: SessionId, limit: number) {
+    const found = super.sessionsAfter(after, limit)
+    for (const _ of found) this.#count(0)
+    return found
+  }
+}
+
+/** The only member of a chain. Its entries commit when the test says so. Its clocks begin at 1,000 ms. */
+export class LoneHead {
+  readonly store = new CountingStore()
+  readonly replica: Replica
+  readonly entries: Entry[] = []
+  readonly replies: Parameters<Outbox['reply']>[1][] = []
+  /** Its messages to other chains. */
+  readonly told: ChainMessage[] = []
+  /** The most that one iteration of the event loop has read from the store. */
+  readonly mostRead = { items: 0, bytes: 0 }
+  readonly #out: Outbox = {
+    persist: (record) => void (record.type === 'entry' && this.entries.push(record.entry)),
+    reply: (_request, result) => void this.replies.push(result),
+    tellChain: (_chain, _to, message) => void this.told.push(message),
+    send() {},
+    report() {},
+    flushStore() {},
+    note() {},
+  }
+
+  constructor(options: { chain?: string; limits?: Partial<ChainLimits>; procedures?: Procedures } = {}) {
+    const { chain = 'c0', ...rest } = options
+    this.replica = createReplica({ chain: asChainId(chain), self, incarnation, store: this.store, ...rest })
+    this.setClock(1000)
+    this.run({ type: 'lease', untilMs: asMillis(1e9) })
+    this.configure({})
+  }
+
+  /** Runs one iteration of the event loop. */
+  run(event: ReplicaEvent): void {
+    this.store.read = { items: 0, bytes: 0 }
+    step(this.replica, event, this.#out)
+    step(this.replica, { type: 'flush' }, this.#out)
+    this.mostRead.items = Math.max(this.mostRead.items, this.store.read.items)
+    this.mostRead.bytes = Math.max(this.mostRead.bytes, this.store.read.bytes)
+  }
+
+  configure(fields: Partial<ChainConfig>): void {
+    const { chain, config } = this.replica
+    const members = [{ server: self, incarnation, serving: true, leaving: false }]
+    const epoch = asEpoch((config?.epoch ?? 0) + 1)
+    this.run({
+      type: 'config',
+      config: { chain, epoch, members, joining: null, slots: [[0, 16_383]], ...fields },
+    })
+  }
+
+  setClock(ms: number): void {
+    this.run({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(ms) })
+  }
+
+  /** Puts a key into the store, as if it had always been there. */
+  seed(key: string, expiresAt = 0, value: Uint8Array = new Uint8Array(1)): void {
+    this.store.putSnapshotItem({
+      key: asKey(key),
+      value,
+      version: asSeq(0),
+      expiresAtWallMs: asMillis(expiresAt),
+    })
+  }
+
+  has(key: string): boolean {
+    return this.store.get(asKey(key)) !== null
+  }
+
+  /** Commits the entries that it has now. */
+  commit(): void {
+    this.run({ type: 'durable', position: this.replica.log.lastPosition, rewrites: 0 })
+  }
+
+  /** Makes ticks, and after each one as many iterations as a tick allows steps. */
+  tick(times = 1): void {
+    for (let tick = 0; tick < times; tick++) {
+      this.run({ type: 'tick' })
+      for (let i = 0; i < 16; i++) this.commit()
+    }
+  }
+
+  hear(other: LoneHead): void {
+    for (const message of other.told.splice(0)) this.run({ type: 'message', from: self, message })
+    this.commit()
+  }
+
+  read(command: ReadCommand): void {
+    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ })
+  }
+
+  write(command: WriteCommand): void {
+    this.run({ type: 'write', request: asRequestId(2), owner: OPERATORS, identity: null, command })
+  }
+}
