@@ -73,6 +73,8 @@ export type ReplicaEvent =
       readonly command: ReadCommand
       readonly options: ReadOptions
       readonly epoch: Epoch
+      /** Whether the tail has named a commit point after the read began. Absent: it has not. */
+      readonly isAsked?: boolean
       /** Whether the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined

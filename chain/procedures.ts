@@ -9,6 +9,14 @@ import type { CleanStore, StoredItem } from './clean-store.ts'
 import type { ChainLimits } from './limits.ts'
 import { failure } from './refusals.ts'
 
+/** Lets a procedure use keys that its call does not declare (`undeclared-keys.ts`). */
+export interface UndeclaredKeys {
+  /** Whether this chain has all slots. */
+  readonly isOnlyChain: boolean
+  /** Call this before such a key is read or changed. The run may be discarded for it, and repeated later. */
+  use(key: Key): void
+}
+
 /** The keys as they all stand at one moment. */
 export interface ProcedureState {
   /** Returns the version of a key; null where it is absent, deleted or expired. */
@@ -23,6 +31,8 @@ export interface ProcedureState {
   readonly wallMs: Millis
   /** Whether other replicas run the procedure, too. Then only this state may decide its outcome. */
   readonly isRepeated?: true
+  /** Absent: the procedure may use its declared keys alone. */
+  readonly undeclared?: UndeclaredKeys | undefined
 }
 
 export interface ProcedureOutcome {
@@ -55,6 +65,7 @@ export function answerCall(
     readonly limits: ChainLimits
   },
   at: Seq,
+  undeclared?: UndeclaredKeys,
   onExpiring?: (item: StoredItem) => void,
 ): ReadResult | Failure {
   const { store, wallMs, limits } = on
@@ -67,6 +78,7 @@ export function answerCall(
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq: at,
     wallMs,
+    undeclared,
   })
   if (writes.length > 0) return failure('BAD_ARGUMENT', 'this procedure changes keys: send it as a write')
   if (reply.length > limits.readBytesMax)

@@ -20,8 +20,9 @@ import { awaitsVerdict, expiringOf, pageUpToExpired } from './expiry-reads.ts'
 import { pageOf } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
-import { type Answerable, ownKeyCount, ownKeys, versionToRead } from './slot-owner.ts'
+import { type Answerable, areToCome, ownKeyCount, ownKeys, versionToRead } from './slot-owner.ts'
 import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
+import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 
 /** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
 export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): void {
@@ -71,10 +72,11 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     return out.reply(request, delegation === null ? result : { delegation, ...result })
   }
   if (command.type === 'call') {
+    const used = new UsedKeys(command, replica.config)
     const expiring: StoredItem[] = []
-    const answer = answerCall(command, replica, at, (item) => expiring.push(item))
-    if (!awaitsVerdict(replica, read, expiring)) out.reply(request, answer)
-    return
+    const answer = answerCall(command, replica, at, used, (item) => expiring.push(item))
+    if (isDiscarded(replica, read, used.all, out) || awaitsVerdict(replica, read, expiring)) return
+    return out.reply(request, answer)
   }
   const { prefix, after, limit } = command
   const page = pageOf(replica.store, {
@@ -96,6 +98,22 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     at,
     ...(keyCount !== null && { keyCount }),
   })
+}
+
+/**
+ * Checks the undeclared keys that a procedure has read. @returns whether its run is discarded: the read was
+ * refused, or waits and will run again.
+ */
+function isDiscarded(replica: Replica, read: Answerable, all: AllKeys | null, out: Outbox): boolean {
+  if (all === null) return false
+  if (!read.isAsked && !mayAnswerHere(replica, all)) {
+    const { request, command, options, verdictAtWallMs } = read
+    replica.waitingReads.push({ request, command, options, since: replica.nowMs, verdictAtWallMs })
+    return true
+  }
+  const refusal = refuseUsed(all, replica, areToCome(replica, all.keys))
+  if (refusal !== null) out.reply(read.request, refusal)
+  return refusal !== null || versionToRead(replica, read, out, all) === null
 }
 
 /** Returns null if the values are larger than one reply may be; the remaining keys are not looked up then. */
@@ -233,7 +251,7 @@ function answerAsked(
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
-  for (const read of reads) answerLater(replica, read, out)
+  for (const read of reads) answerLater(replica, { isAsked: true, ...read }, out)
 }
 
 /**
@@ -241,12 +259,13 @@ function answerAsked(
  * commits meanwhile, and each of those was the chain's newest at some moment after the read began.
  */
 export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
-  const { request, command, options, isConfirmed = false, verdictAtWallMs } = read
+  const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read
   // Look up no values for a client that has gone or has too much to read.
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerClean(replica, read, out)
   const { epoch } = replica.config
-  out.defer({ type: 'cleared-read', request, command, options, epoch, isConfirmed, verdictAtWallMs })
+  const type = 'cleared-read'
+  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
 }
 
 /** Whether such a read may still be answered. If not, it begins again: the store may have been replaced. */

@@ -19,7 +19,7 @@ export function refuseWriteFields(command: WriteCommand, limits: ChainLimits): F
     case 'settle':
       return null
     case 'call':
-      return refuseNone(command) ?? refuseKeys(command, limits)
+      return refuseKeys(command, limits)
     case 'transaction':
       return (
         refuseKeys(command, limits) ?? refusePuts(command.writes) ?? refuseMutations(command.writes, limits)
@@ -56,7 +56,8 @@ function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null
 }
 
 export function refuseReadFields(command: ReadCommand, limits: ChainLimits): Failure | null {
-  if (command.type !== 'scan') return refuseNone(command) ?? refuseKeys(command, limits)
+  if (command.type === 'get' && command.keys.length === 0) return failure('BAD_ARGUMENT', 'get: no keys')
+  if (command.type !== 'scan') return refuseKeys(command, limits)
   const { limit } = command
   return limit >= 1 && limit <= limits.scanLimitMax
     ? null
@@ -84,15 +85,6 @@ export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits
   return failure('TOO_LARGE', message)
 }
 
-/** Refuses a command that needs a key. The keys also decide who may send it. */
-const refuseNone = ({
-  type,
-  keys,
-}: {
-  readonly type: string
-  readonly keys: readonly Key[]
-}): Failure | null => (keys.length === 0 ? failure('BAD_ARGUMENT', `${type}: no keys`) : null)
-
 function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
   const keys = keysOfCommand(command)
   if (keys.length > limits.keysPerCommandMax) {
@@ -106,7 +98,7 @@ function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): F
   return null
 }
 
-const refuseKey = (key: Key, bytesMax: number): Failure | null =>
+export const refuseKey = (key: Key, bytesMax: number): Failure | null =>
   isReserved(key)
     ? failure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
     : refuseLength(key, bytesMax)

@@ -65,18 +65,24 @@ export const versionGiven = (replica: Replica): Seq =>
 /**
  * Answers a request if this chain does not own all of its slots, or gives some of them up.
  *
+ * @param command - names the keys. After the run of a procedure, these are all that it has used.
  * @returns whether the request was taken: it was refused, or waits for the next configuration.
  */
-export function refusedForSlots(replica: Replica, asked: ClientRequest, out: Outbox): boolean {
-  if (refusedAsForeign(replica, asked, out)) return true
-  if (!touchesGiven(replica, asked.command)) return false
+export function refusedForSlots(
+  replica: Replica,
+  asked: ClientRequest,
+  out: Outbox,
+  command = asked.command,
+): boolean {
+  if (refusedAsForeign(replica, asked, out, command)) return true
+  if (!touchesGiven(replica, command)) return false
   park(replica, asked.request, notHere(replica))
   return true
 }
 
 /** Refuses a request for slots that this chain does not own, or lets it wait if they are about to come. */
-function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): boolean {
-  const { request, command } = asked
+function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, command: Command): boolean {
+  const { request } = asked
   const { config } = replica
   if (config === null || !hasMoves(config)) return false
   const keys = keysOfCommand(command)
@@ -90,17 +96,26 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox): 
   return true
 }
 
-/** `isConfirmed`: the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
-export type Answerable = ClientRead & { readonly isConfirmed?: boolean }
+export type Answerable = ClientRead & {
+  /** The tail has named a commit point after the read began, so it does not matter which keys are dirty. */
+  readonly isAsked?: boolean
+  /** The chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+  readonly isConfirmed?: boolean
+}
 
 /**
  * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
  * waits for the next configuration or for an answer of the chain that takes them over.
  */
-export function versionToRead(replica: Replica, read: Answerable, out: Outbox): Seq | null {
-  if (refusedAsForeign(replica, read, out)) return null
-  if (!touchesGiven(replica, read.command)) return committedVersion(replica)
-  const version = versionOfGiven(replica, read.command)
+export function versionToRead(
+  replica: Replica,
+  read: Answerable,
+  out: Outbox,
+  command = read.command,
+): Seq | null {
+  if (refusedAsForeign(replica, read, out, command)) return null
+  if (!touchesGiven(replica, command)) return committedVersion(replica)
+  const version = versionOfGiven(replica, command)
   if (version === null) park(replica, read.request, notHere(replica))
   else if (read.isConfirmed) return version
   else parkUnconfirmed(replica, read, notHere(replica))
@@ -111,7 +126,7 @@ export function versionToRead(replica: Replica, read: Answerable, out: Outbox): 
  * Whether this chain holds all of these slots, and only waits to be told that they are its own. The client
  * may have heard of it before. If it were sent back, it would be sent here again.
  */
-function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
+export function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
   if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
   return keys.every((key) => rangesHave([...config.slots, ...move.slots], slotOf(key)))

@@ -31,8 +31,9 @@ import { park, parkEarly } from './parked.ts'
 import type { ProcedureOutcome, ProcedureState } from './procedures.ts'
 import { failure, refuseWriteFields } from './refusals.ts'
 import { shareOf } from './session-places.ts'
-import { refusedForSlots } from './slot-owner.ts'
+import { areToCome, refusedForSlots } from './slot-owner.ts'
 import { isHead, type Replica, type Waiter, yields } from './state.ts'
+import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 import { newestShift } from './version-clock.ts'
 import { refuseOutOfOrder } from './write-order.ts'
 
@@ -48,6 +49,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   const seq = asSeq(replica.log.last + 1)
   const ground = new HeadGround(replica, seq, write.identity !== null)
   const outcome = evaluate(command, ground)
+  if (isDiscarded(replica, write, ground.undeclared?.all ?? null, out)) return
   const full = write.identity === null ? null : refuseResult(replica, owner, write.identity, outcome.result)
   if (full !== null) return out.reply(write.request, full)
   const writes = withLapsedKeys(outcome.writes, ground)
@@ -56,6 +58,14 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   appendAtHead(replica, { origin, writes, sessions }, out)
   addWaiter(replica, seq, { request: write.request, result: outcome.result })
   replica.counters.writes++
+}
+
+/** Checks the undeclared keys that a procedure has used. @returns whether the write was refused, or waits. */
+function isDiscarded(replica: Replica, write: ClientWrite, all: AllKeys | null, out: Outbox): boolean {
+  if (all === null) return false
+  const refusal = refuseUsed(all, replica, areToCome(replica, all.keys))
+  if (refusal !== null) out.reply(write.request, refusal)
+  return refusal !== null || refusedForSlots(replica, write, out, all)
 }
 
 /** A new write must not overtake those that a yielding head has held back and takes up at its next tick. */
@@ -258,6 +268,7 @@ class HeadGround implements Ground, ProcedureState {
   readonly keepsResult: boolean
   /** Keys that were found to have expired; null if there was none. */
   lapsed: Key[] | null = null
+  undeclared: UsedKeys | undefined = undefined
   readonly #replica: Replica
 
   constructor(replica: Replica, seq: Seq, keepsResult: boolean) {
@@ -290,6 +301,7 @@ class HeadGround implements Ground, ProcedureState {
   }
 
   call(call: Call): ProcedureOutcome {
+    this.undeclared = new UsedKeys(call, this.#replica.config)
     return this.#replica.procedures(call, this)
   }
 }

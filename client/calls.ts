@@ -29,7 +29,7 @@ import { checkFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import { collectionIn, refusalOf, statusOf, valuesOf } from './results.ts'
 import type { StoredValue } from './stored-value.ts'
-import { keyOf } from './transaction.ts'
+import { slotOfCommand } from './transaction.ts'
 
 type Failed = (error: Error) => void
 
@@ -165,7 +165,7 @@ export class Calls {
         {
           type: 'write',
           id: this.#engine.newId(),
-          destination: { type: 'slot', slot: slotOf(keyOf(built)) },
+          destination: { type: 'slot', slot: slotOfCommand(built) },
           command: built,
           timeoutMs: this.timeoutOf(options),
           bytes: bytesOfCommand(built),
@@ -178,7 +178,7 @@ export class Calls {
   /**
    * Runs commands of Redis in one piece: at the head if they write, otherwise at any replica.
    *
-   * @param keys - all that they name, at least one. They must belong to one chain.
+   * @param keys - all that they declare. They must belong to one chain.
    * @param options.refusal - the code of the error if the server refuses them all, and does nothing.
    * @returns a reply for each.
    */
@@ -187,7 +187,7 @@ export class Calls {
     requests: readonly (readonly Bytes[])[],
     options: GetOptions & { readonly writes: boolean; readonly refusal: ErrorCode },
   ): Promise<readonly Uint8Array[]> {
-    this.checkOneChain(keys)
+    if (keys.length > 0) this.checkOneChain(keys)
     const command = encodeProgram(requests.map(toArguments), { keys, protocol: 3, watched: new Map() })
     const answer = await (options.writes
       ? this.#submitWrite(options, () => command, programAnswerOf)
@@ -198,7 +198,7 @@ export class Calls {
   }
 
   #readProgram(command: Call, options: GetOptions): Promise<ProgramAnswer> {
-    const destination = { type: 'slot', slot: slotOf(keyOf(command)) } as const
+    const destination = { type: 'slot', slot: slotOfCommand(command) } as const
     return new Promise((resolve, reject) => {
       const done = (result: OperationResult) => resolve(programAnswerOf(result as ReadResult))
       this.#submitRead(destination, command, options, done, reject)

@@ -381,8 +381,8 @@ export class Client {
    * Runs a script in Lua, as `EVAL` of Redis 7 does, in one step at the head of the chain. Nobody sees a part
    * of its changes, and it runs once, even if it has to be retried. It cannot `PUBLISH`.
    *
-   * @param options.keys - the keys that the script may use, at least one; `KEYS` in Lua. They must be of one
-   * chain: give them a common `{tag}`. `args`: other arguments; `ARGV` in Lua.
+   * @param options.keys - `KEYS` in Lua, all of one chain. The script may also use other keys of their slots,
+   * or without `keys` any key in a cluster of one chain. `args`: other arguments; `ARGV` in Lua.
    * @returns what the script returns: text, numbers, arrays; `nil` and `false` are null.
    * @throws {StoreError} `SCRIPT_FAILED`: the script ended with an error.
    *
@@ -394,7 +394,7 @@ export class Client {
    *   { keys: ['hits:42'], args: ['60000'] },
    * )
    */
-  async script(source: string, options: ScriptOptions): Promise<ScriptValue> {
+  async script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
     checkFields('script', options, SCRIPT)
     const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]

@@ -30,7 +30,7 @@ export interface ScanOptions extends GetOptions {
 }
 
 export interface ScriptOptions extends CallOptions {
-  readonly keys: readonly Bytes[]
+  readonly keys?: readonly Bytes[]
   readonly args?: readonly Bytes[]
 }
 

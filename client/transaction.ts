@@ -3,6 +3,7 @@ import type { Compare, Condition, Mutation, WriteCommand } from '../protocol/com
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
+import { slotOf } from '../protocol/slots.ts'
 import { badArgument, toCondition, toExpiry, toKey, toValue } from './arguments.ts'
 import { COMPARE, checkFields, DELETE_STEP, PUT_STEP, TRANSACTION } from './option-fields.ts'
 import type { Transaction, TransactionCompare, TransactionWrite } from './options.ts'
@@ -52,9 +53,13 @@ function toMutation(write: TransactionWrite): Mutation {
   return { type: 'put', key: toKey(write.key), value: toValue(write.value), expiry: toExpiry(write) }
 }
 
-/** A key of a command, by which it finds its chain. @throws {StoreError} `BAD_ARGUMENT`: it has none. */
-export function keyOf(command: WriteCommand): Key {
+/**
+ * The slot by which a command finds its chain. A script without keys may go to any chain.
+ *
+ * @throws {StoreError} `BAD_ARGUMENT`: another command has no keys.
+ */
+export function slotOfCommand(command: WriteCommand): number {
   const [key] = keysOfCommand(command)
-  if (key === undefined) throw badArgument(`${command.type}: no keys`)
-  return key
+  if (key === undefined && command.type !== 'call') throw badArgument(`${command.type}: no keys`)
+  return key === undefined ? 0 : slotOf(key)
 }

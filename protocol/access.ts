@@ -90,9 +90,9 @@ const areaOfRead = (command: ReadCommand): readonly Key[] =>
 
 /** A condition tells something about the value that it is compared with, so it counts as a read. */
 function refusalOfWrite(principal: Principal, command: WriteCommand): string | null {
-  if (command.type === 'open-session') {
-    const mayWrite = principal.grants.some(({ role }) => role !== 'read')
-    return mayWrite ? null : `user ${principal.name} may not write anything, and needs no session`
+  if (command.type === 'open-session' || (command.type === 'call' && command.keys.length === 0)) {
+    if (principal.grants.some(({ role }) => role !== 'read')) return null
+    return `user ${principal.name} may not write anything${command.type === 'call' ? '' : ', and needs no session'}`
   }
   if (command.type !== 'transaction') return missing(principal, 'write', keysOfCommand(command))
   const read = [...command.compares.map(({ key }) => key), ...command.reads]

@@ -92,12 +92,18 @@ export type WriteCommand =
 
 /**
  * A procedure, such as a command of Redis, which the replicas' host understands and the chain does not. Its
- * `keys` are those that it was given: it may read and change them and what belongs to them, and nothing else.
+ * `keys` are those that it declares: it may read and change them and what belongs to them. Other keys are
+ * checked when it uses them.
  */
 export interface Call {
   readonly type: 'call'
   readonly keys: readonly Key[]
   readonly procedure: Uint8Array
+  /**
+   * The rights of whoever has sent the call, for keys that it does not declare. They never travel: the server
+   * that receives the call sets them.
+   */
+  readonly senderGrants?: readonly { readonly role: 'read' | 'write' | 'admin'; readonly prefix: Key }[]
 }
 
 /** How fresh a read must be (CRAQ §2.4). */

@@ -28,13 +28,14 @@ export type Watched = ReadonlyMap<Key, Seq | null>
 const writer = new FieldWriter()
 
 /** The first byte of a program holds the version of RESP in its lowest bits, and options above them. */
-const [PROTOCOL, REPORTS_KEYS] = [0b11, 0b100]
+const [PROTOCOL, REPORTS_KEYS, OF_PROXY] = [0b11, 0b100, 0b1000]
 
 /**
  * Makes a procedure of requests.
  *
- * @param options.keys - all that they name. They must belong to one chain.
+ * @param options.keys - all that they declare. They must belong to one chain.
  * @param options.reportsKeys - whether the answer names the keys that were read and changed.
+ * @param options.isOfProxy - whether scripts may use undeclared keys in any slot of the chain.
  * @param options.grants - the rights of the user for whom a Redis door asks. Absent: there is no such door,
  * so the program cannot publish.
  */
@@ -45,12 +46,13 @@ export function encodeProgram(
     readonly protocol: 2 | 3
     readonly watched: Watched
     readonly reportsKeys?: boolean
+    readonly isOfProxy?: boolean
     readonly grants?: readonly Grant[] | undefined
   },
 ): Call {
-  const { keys, protocol, watched, reportsKeys, grants } = options
+  const { keys, protocol, watched, reportsKeys, isOfProxy, grants } = options
   writer.begin()
-  writer.byte(protocol | (reportsKeys ? REPORTS_KEYS : 0))
+  writer.byte(protocol | (reportsKeys ? REPORTS_KEYS : 0) | (isOfProxy ? OF_PROXY : 0))
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
     writer.count(version ?? 0)
@@ -77,9 +79,17 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
 }
 
 /** Reads the first byte of a program. */
-export function readOptions(reader: FieldReader): { protocol: 2 | 3; reportsKeys: boolean } {
+export function readOptions(reader: FieldReader): {
+  protocol: 2 | 3
+  reportsKeys: boolean
+  isOfProxy: boolean
+} {
   const byte = reader.byte()
-  return { protocol: (byte & PROTOCOL) === 3 ? 3 : 2, reportsKeys: (byte & REPORTS_KEYS) !== 0 }
+  return {
+    protocol: (byte & PROTOCOL) === 3 ? 3 : 2,
+    reportsKeys: (byte & REPORTS_KEYS) !== 0,
+    isOfProxy: (byte & OF_PROXY) !== 0,
+  }
 }
 
 /** Reads the rights at the end of a program. @returns null if there are none. */

@@ -9,8 +9,10 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import { pageOf } from '../../chain/newest-page.ts'
 import { answerCall, type Procedures } from '../../chain/procedures.ts'
 import { failure, refuseReadFields } from '../../chain/refusals.ts'
+import { refuseUsed, UsedKeys } from '../../chain/undeclared-keys.ts'
 import type { ReadId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure, ReadCommand, ReadOptions, ReadResult, Versioned } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
@@ -22,6 +24,7 @@ interface ReadingHost {
   readonly raft: Raft | null
   readonly store: DeferredStore
   readonly limits: ChainLimits
+  readonly config: ChainConfig | null
   readonly procedures: Procedures
   readonly nowMs: Millis
   readonly wallMs: Millis
@@ -144,7 +147,12 @@ export class QuorumReads {
       const counted = prefix === '' ? { keyCount: store.keyCount } : null
       return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
-    if (command.type === 'call') return answerCall(command, this.#quorumHost, at)
+    if (command.type === 'call') {
+      const used = new UsedKeys(command, this.#quorumHost.config)
+      const answer = answerCall(command, this.#quorumHost, at, used)
+      const { all } = used
+      return (all && refuseUsed(all, this.#quorumHost)) ?? answer
+    }
     const values: (Versioned | null)[] = []
     let bytes = 0
     for (const key of command.keys) {

@@ -8,7 +8,14 @@ import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { mayOver, ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import type { ChangesResult, Failure, ReadCommand, ReadResult, WriteResult } from '../../protocol/commands.ts'
+import type {
+  ChangesResult,
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
@@ -50,6 +57,12 @@ function waitingUser(principal: Principal, message: ClientMessage): WaitingUser 
   // An answer may take long, above all to a watch, and meanwhile the user may have lost the grant.
   return { principal, weight: 1, refusal: () => refusalOf(principal, message) }
 }
+
+/** Tells a procedure the rights of its sender. They decide about keys that its call does not declare. */
+const sentBy = <Command extends ReadCommand | WriteCommand>(
+  { grants }: Principal,
+  command: Command,
+): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
 
 /** The outcome of a write is always told, even if the user has lost the grant meanwhile. */
 const MAY_HEAR = () => null
@@ -110,7 +123,9 @@ export class ClientDoor {
         const { options } = message
         // A client that does not know of moves could miss keys in a scan of all chains.
         const command =
-          message.command.type === 'scan' ? { lastMove: 0, ...message.command } : message.command
+          message.command.type === 'scan'
+            ? { lastMove: 0, ...message.command }
+            : sentBy(principal, message.command)
         const kind = kindOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
@@ -121,7 +136,7 @@ export class ClientDoor {
       case 'write': {
         const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
         if (hosted === null) return
-        const { identity, command } = message
+        const [{ identity }, command] = [message, sentBy(principal, message.command)]
         const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
         hosted.step({ type: 'write', request, owner: ownerOf(principal), identity, command })
         return

@@ -28,14 +28,17 @@ export function asProcedure<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const to = beginBody()
   to.flag(inHashes)
   writeWriteCommand(to, command as WriteCommand)
-  return { ...drawn, command: { type: 'call', keys, procedure: to.end() } satisfies Call }
+  // Like a script, a read declares only its first key.
+  const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
+  return { ...drawn, command: { type: 'call', keys: declared, procedure: to.end() } satisfies Call }
 }
 
 /** Runs such a procedure as the host of a replica. */
-export function simProcedures({ procedure }: Call, state: ProcedureState): ProcedureOutcome {
+export function simProcedures({ keys, procedure }: Call, state: ProcedureState): ProcedureOutcome {
   const reader = new FieldReader(procedure)
   const hashes = reader.flag() ? new RegistersInHashes(state) : null
   const command = readWriteCommand(reader)
+  for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
   const { seq, wallMs } = state
   const newest: ProcedureState['newest'] = (key) => (hashes ?? state).newest(key)
   const ground = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noProcedures }

@@ -31,8 +31,10 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
     const args = Args.of(words)
     return { command: commandOf(args), args }
   })
-  for (const write of runProgram(new Program(given, { protocol: 2, principal: null, door: { host } }), state)
-    .writes) {
+  for (const write of runProgram(
+    new Program(given, { protocol: 2, principal: null, door: { host, proxies: false } }),
+    state,
+  ).writes) {
     if (write.type === 'delete') stored.delete(write.key)
     else if (write.expiry.type === 'set')
       stored.set(write.key, {

@@ -3,7 +3,6 @@ import { evaluate } from '../../chain/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { MemoryStore } from '../../chain/memory-store.ts'
 import { answerCall, type ProcedureOutcome } from '../../chain/procedures.ts'
-import { refuseReadFields, refuseWriteFields } from '../../chain/refusals.ts'
 import type { Call, Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
@@ -20,12 +19,6 @@ const called = (outcome: ProcedureOutcome, keepsResult = true) =>
     ...{ newest: () => null, seq: asSeq(7), wallMs: asMillis(0), limits: CHAIN_LIMITS, keepsResult },
     call: () => outcome,
   })
-
-test('a procedure without keys is refused: the keys decide who may send it', () => {
-  for (const refuse of [refuseWriteFields, refuseReadFields])
-    expect(refuse({ ...CALL, keys: [] }, CHAIN_LIMITS)).toMatchObject({ code: 'BAD_ARGUMENT' })
-  expect(refuseWriteFields(CALL, CHAIN_LIMITS)).toBeNull()
-})
 
 test('what a procedure changes is one entry, or nothing if no entry can hold it', () => {
   const reply = new Uint8Array(3)

@@ -147,7 +147,7 @@ describe('messages of scripts', () => {
       const program = new Program([{ command: commandOf(args), args }], {
         protocol: 2,
         principal,
-        door: { host },
+        door: { host, proxies: false },
       })
       const { type, keys, procedure } = program
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }

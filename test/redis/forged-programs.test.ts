@@ -29,3 +29,18 @@ test('the arguments of a request cannot be longer than the request', () => {
   prefixed.area = 'a'.repeat(100)
   expect(refusalOf(prefixed)).toContain('no such database')
 })
+
+test('an undeclared key needs a grant of the sender, and one of the user for whom the program says it asks', () => {
+  const script = Args.of(['EVAL', "return redis.call('GET', '{own}x')", '1', OWN])
+  const state = { ...EMPTY, undeclared: { isOnlyChain: true, use: () => {} } }
+  const over = (prefix: string) => [{ role: 'write', prefix: asKey(prefix) }] as const
+  const replyTo = (sender: string | null, user: string) => {
+    const call = encodeProgram([script], { keys: [OWN], protocol: 2, watched: new Map(), grants: over(user) })
+    const received = sender === null ? call : { senderGrants: over(sender), ...call }
+    return Buffer.from(runProgram(received, state).reply.subarray(1)).toString()
+  }
+  expect(replyTo('', '')).toBe('$-1\r\n')
+  expect(replyTo(OWN, '')).toContain("can't access")
+  expect(replyTo('', OWN)).toContain("can't access")
+  expect(replyTo(null, '')).toContain('not among its KEYS')
+})

@@ -99,7 +99,7 @@ test('a program travels in a message with others, and is then encoded', () => {
   const program = new Program([{ command: commandOf(args), args }], {
     protocol: 2,
     principal: null,
-    door: { host },
+    door: { host, proxies: false },
   })
   const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
   const command = { type: 'delete', key: asKey('k'), condition: null } as const

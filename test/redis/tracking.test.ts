@@ -140,6 +140,12 @@ describe('every way to read is tracked, as by Redis 7', () => {
   })
 })
 
+test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
+  const told = (...keys: string[]) =>
+    toldAfter(solo.door.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
+  expect([await told('0'), await told('1', 'b')]).toEqual([['a'], ['a', 'b']])
+})
+
 test('what clients have read takes a bounded memory', async () => {
   const [reader, listener] = [await RedisWire.open(solo.door.port), await RedisWire.open(solo.door.port)]
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)

@@ -15,6 +15,7 @@ import { answerBytesOf, decodeAnswer, effectsIn, type Watched } from '../../../p
 import type { Command, Request } from './command.ts'
 import { showValue } from './commands/strings.ts'
 import { Program, runProgram } from './program.ts'
+import { ProgramStopped } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import type { Done, RedisSession } from './session.ts'
@@ -80,14 +81,29 @@ function programOf({ keys, watched, isTracked }: Work, requests: readonly Reques
   return new Program(requests, session, { keys, watched, reportsKeys })
 }
 
-/** Runs requests that name no key, such as a script that only calculates. */
-export function runWithoutKeys(work: Work, session: RedisSession): Outcome {
-  const wallMs = asMillis(session.door.wallMs())
-  const state = { newest: () => null, newestFrom: () => [], seq: NO_SEQ, wallMs }
-  return outcomeOfProgram(
-    runProgram(programOf(work, work.requests, session), state, session.door.host).reply,
-    NO_SEQ,
-  )
+/**
+ * Runs requests that declare no key, such as a script that only calculates.
+ *
+ * @returns the first key that a script wants to use, if there is one. Then the run was stopped, and has to be
+ * repeated at the chain of that key.
+ */
+export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
+  const { door } = session
+  const wanted: Key[] = []
+  const use = (key: Key) => {
+    wanted.push(key)
+    throw new ProgramStopped('ERR the script needs a key')
+  }
+  const undeclared = { isOnlyChain: door.topology.isOneChain, use }
+  const state = {
+    newest: () => null,
+    newestFrom: () => [],
+    seq: NO_SEQ,
+    wallMs: asMillis(door.wallMs()),
+    undeclared,
+  }
+  const { reply } = runProgram(programOf(work, work.requests, session), state, door.host)
+  return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
 }
 
 export function outcomeOf(

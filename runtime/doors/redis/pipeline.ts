@@ -101,7 +101,8 @@ export class Pipeline {
    */
   add(command: Command, args: Args): boolean {
     const keys = keysOf(command, args)
-    if (keys.length === 0) return this.isEmpty && this.#start(this.#batchOf({ command, args, keys }, null))
+    if (keys.length === 0)
+      return this.isEmpty && this.#startAlone(this.#batchOf({ command, args: args.keep(), keys }, null))
     const { chain, isHead } = this.#door.routeFor(this.#session, command, keys)
     const last = this.#batches.at(-1)
     if (isWrite(command)) {
@@ -126,11 +127,16 @@ export class Pipeline {
       keys: keysOf(command, args),
     }))
     const keys = [...requests.flatMap((request) => request.keys), ...watched.keys()]
-    // A server that can carry out a write can also answer the reads.
-    const write = requests.find(({ command }) => isWrite(command))?.command
-    const chain = keys.length === 0 ? null : this.#door.routeFor(this.#session, write ?? READ, keys).chain
-    const isAtHead = write !== undefined
-    this.#start({ requests, keys, watched, isTracked, chain, isAtHead, transaction, ...UNSENT })
+    this.#startAlone({
+      requests,
+      keys,
+      watched,
+      isTracked,
+      chain: null,
+      isAtHead: false,
+      transaction,
+      ...UNSENT,
+    })
   }
 
   /** Ends the batch that reads may join, so that it can be sent. @returns false if there is none. */
@@ -199,6 +205,22 @@ export class Pipeline {
     }
   }
 
+  /** Finds the chain of a batch and sends it, while the pipeline is empty. Without keys, it runs here. */
+  #startAlone(batch: Batch): true {
+    if (batch.keys.length > 0) {
+      // A server that can carry out a write can also answer the reads.
+      const write = batch.requests.find(({ command }) => isWrite(command))?.command
+      const { chain } = this.#door.routeFor(this.#session, write ?? READ, batch.keys)
+      return this.#start({ ...batch, chain, isAtHead: write !== undefined })
+    }
+    const outcome = runWithoutKeys(batch, this.#session)
+    if (typeof outcome === 'string') return this.#startAlone({ ...batch, keys: [outcome] })
+    batch.isSent = true
+    this.#batches.push(batch)
+    this.#end(batch, outcome)
+    return true
+  }
+
   /** Sends a batch at once, while the arguments of its request are still in the reader's buffer. */
   #start(batch: Batch): true {
     this.#send(batch)
@@ -246,9 +268,8 @@ export class Pipeline {
   #send(batch: Batch): void {
     const session = this.#session
     const { store, writesOnWay, heldReplies } = this.#door
-    const { chain } = batch
+    const chain = batch.chain as ChainId
     batch.isSent = true
-    if (chain === null) return this.#end(batch, runWithoutKeys(batch, session))
     if (batch.isAtHead) {
       const command = writeOf(batch, session)
       const user = session.principal
@@ -298,7 +319,7 @@ export class Pipeline {
     const begun = reply.length
     if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
     else if (outcome.type === 'failure')
-      for (const { keys } of transaction === null ? requests : [batch])
+      for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
         door.refuse(reply, failureText(outcome, keys[0] ?? null, door.topology))
     else if (outcome.type === 'changed') reply.nullArray()
     else {

@@ -5,7 +5,7 @@
  */
 
 import type { ProcedureOutcome, ProcedureState, Procedures } from '../../../chain/procedures.ts'
-import { ANYBODY, type Principal } from '../../../protocol/access.ts'
+import { ANYBODY, type Grant, type Principal } from '../../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import type { Call } from '../../../protocol/commands.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
@@ -31,13 +31,16 @@ import { ReplyError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import { runCommand } from './run-command.ts'
+import type { Reach } from './script-keys.ts'
 import type { Scripts } from './scripts.ts'
 import type { DoorServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
 /** The parts of a session that decide about the replies. */
-type Asker = Pick<RedisSession, 'protocol' | 'principal'> & { readonly door: Pick<DoorServices, 'host'> }
+type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
+  readonly door: Pick<DoorServices, 'host' | 'proxies'>
+}
 
 interface ProgramOptions {
   /** The keys of the requests and the watched ones. Default: they are looked for. */
@@ -61,21 +64,24 @@ export class Program implements Call {
   readonly user: Principal | null
   readonly watched: Watched
   readonly reportsKeys: boolean
+  readonly isOfProxy: boolean
 
   constructor(given: readonly Request[], { protocol, principal, door }: Asker, options: ProgramOptions = {}) {
     const { keys = keysOfAll(given), watched, reportsKeys = false } = options
     this.keys = keys.length < 2 ? keys : distinct(keys)
     this.requests = completedAll(given, door.host.scripts)
     this.reportsKeys = reportsKeys
+    this.isOfProxy = door.proxies
     this.protocol = protocol
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
   }
 
   get procedure(): Uint8Array {
-    const { keys, protocol, watched, reportsKeys, user } = this
+    const { keys, protocol, watched, reportsKeys, isOfProxy, user } = this
     const requests = this.requests.map(({ args }) => args)
-    return encodeProgram(requests, { keys, protocol, watched, reportsKeys, grants: user?.grants }).procedure
+    return encodeProgram(requests, { keys, protocol, watched, reportsKeys, isOfProxy, grants: user?.grants })
+      .procedure
   }
 }
 
@@ -141,11 +147,12 @@ export function runProgram(call: Call, state: ProcedureState, host: ProgramHost)
     for (const [key, version] of program.watched)
       if ((inStore(() => state.newest(key))?.version ?? null) !== version)
         return { writes: [], reply: CHANGED }
+    const reach = reachOf(call, program, state)
     try {
-      return runRequests(program, state, host)
+      return runRequests(program, state, host, reach)
     } catch (error) {
       if (!(error instanceof ScriptStarved)) throw error
-      return runRequests(program, state, host)
+      return runRequests(program, state, host, reach)
     }
   } catch (error) {
     const message =
@@ -154,10 +161,26 @@ export function runProgram(call: Call, state: ProcedureState, host: ProgramHost)
   }
 }
 
+const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
+
+/**
+ * Finds how far scripts may reach beyond their KEYS. Any client can send a program that names rights, as a
+ * proxy does for its user. So those rights only count together with the rights of the sender.
+ */
+function reachOf(
+  call: Call,
+  { user, isOfProxy }: Omit<Program, keyof Call>,
+  { undeclared }: ProcedureState,
+): Reach | null {
+  const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
+  if (!sender || undeclared === undefined) return null
+  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
+}
+
 /** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
 function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
   const reader = new FieldReader(procedure)
-  const { protocol, reportsKeys } = readOptions(reader)
+  const { protocol, reportsKeys, isOfProxy } = readOptions(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const requests = reader.list(readRequest)
   if (state.isRepeated) refuseScripts(requests)
@@ -167,8 +190,8 @@ function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<P
   if ([...versions.map(([key]) => key), ...keysOfAll(requests)].some((key) => !given.has(key)))
     throw new ReplyError('ERR a program may only use the keys that it names')
   const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
-  const user = grants === null ? null : { ...ANYBODY, member: false, grants }
-  return { requests, protocol, watched, reportsKeys, user }
+  const user = grants === null ? null : userWith(grants)
+  return { requests, protocol, watched, reportsKeys, isOfProxy, user }
 }
 
 /**
@@ -193,10 +216,12 @@ function runRequests(
   { requests, protocol, reportsKeys, user }: Omit<Program, keyof Call>,
   state: ProcedureState,
   host: ProgramHost,
+  reach: Reach | null,
 ): ProcedureOutcome {
   // A client can send a program as a write although it only reads. Its reply is then part of the entry.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
+  space.reach = reach
   if (reportsKeys) space.read = new Set()
   replies.reset(false)
   replies.protocol = protocol

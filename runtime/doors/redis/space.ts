@@ -9,6 +9,7 @@ import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
 import type { ProgramHost } from './program-host.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
+import type { Reach } from './script-keys.ts'
 
 const ZERO = asMillis(0)
 export const NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
@@ -58,6 +59,8 @@ export class Space {
   readonly messages: Uint8Array[] = []
   /** The keys that commands have read for a client that caches; null: nobody wants to know them. */
   read: Set<Key> | null = null
+  /** Lets scripts use keys beyond their KEYS; null: they may not. */
+  reach: Reach | null = null
   #messageBytes = 0
   /** The new value of each changed item; null: it was deleted. */
   readonly #changed = new Map<Key, Versioned | null>()

@@ -4,7 +4,7 @@
 
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
-import { rangesHave, SLOT_COUNT, type SlotRange, slotOf } from '../../../protocol/slots.ts'
+import { rangesHave, SLOT_COUNT, type SlotRange, slotOf, slotsIn } from '../../../protocol/slots.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { CROSS_SLOT, ReplyError, SLOT_DOWN } from './reply-error.ts'
 import { sha1 } from './sha1.ts'
@@ -83,6 +83,11 @@ export class Topology {
   get routes(): readonly Route[] {
     this.#current()
     return this.#routes
+  }
+
+  /** Whether one chain has all slots. */
+  get isOneChain(): boolean {
+    return this.routes.some(({ config }) => slotsIn(config.slots) === SLOT_COUNT)
   }
 
   /** Whether this server is the head of any chain. */

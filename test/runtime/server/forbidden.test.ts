@@ -71,6 +71,10 @@ test('a hash or a script needs the role over its keys', async () => {
   const script = (...keys: string[]) => client.script("return redis.call('EXISTS', KEYS[1])", { keys })
   expect(await script('users/h')).toBe(1)
   await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code })
+  const undeclared = (...args: string[]) => client.script('return redis.call(unpack(ARGV))', { args })
+  expect(await undeclared('HLEN', 'public/h')).toBe(1)
+  await expect(undeclared('DEL', 'public/h')).rejects.toThrow("can't access")
+  await expect(undeclared('HLEN', 'orders/h')).rejects.toThrow("can't access")
 })
 
 test('a watch that waits tells nothing more once its grant has been taken away', async () => {

@@ -12,6 +12,7 @@ import { ProgramStopped, ReplyError } from '../reply-error.ts'
 import { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
 import { runCommand } from '../run-command.ts'
+import { ScriptKeys } from '../script-keys.ts'
 import type { Scripts } from '../scripts.ts'
 import type { SessionCommand } from '../session.ts'
 import type { Space } from '../space.ts'
@@ -31,6 +32,9 @@ function keysGiven(args: Args): Key[] {
   return keysFrom(args, 3, count)
 }
 
+/** Leaves out empty KEYS, which the store cannot have. django-cacheops passes an empty prefix there. */
+const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
+
 /** Makes an EVAL of a call by hash, because the head of the chain may not know the script. */
 function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
   if (source === undefined) return null
@@ -44,7 +48,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
   const source = args.text(1)
   scripts.remember(source)
   const given = keysGiven(args)
-  const allowed = new Set(given)
+  const allowed = new ScriptKeys(keysDeclared(args), space)
   const { area } = args
   const writes = mayWrite && scriptFlags(source)?.has('no-writes') !== true
   const call = (request: Args, protocol: 2 | 3): Uint8Array => {
@@ -85,7 +89,7 @@ function mayRun(user: Principal | null, command: Command | null, args: Args): bo
 }
 
 /** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
-function checked(command: Command | null, args: Args, given: ReadonlySet<Key>, mayWrite: boolean): Command {
+function checked(command: Command | null, args: Args, keys: ScriptKeys, mayWrite: boolean): Command {
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!takes(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
@@ -93,9 +97,7 @@ function checked(command: Command | null, args: Args, given: ReadonlySet<Key>, m
     throw new ReplyError('ERR This Redis command is not allowed from script')
   if ((isWrite(command) || isMessage(command)) && !mayWrite)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
-  const foreign = keysOf(command, args).find((key) => !given.has(key))
-  if (foreign !== undefined)
-    throw new ReplyError('ERR Script attempted to access a key that is not among its KEYS')
+  for (const key of keysOf(command, args)) keys.admit(key, isWrite(command) ? 'write' : 'read')
   return command
 }
 
@@ -109,7 +111,7 @@ function evaluation(name: string, find: Find): Command {
     flags: isReadOnly ? ['readonly', 'noscript', 'movablekeys'] : ['write', 'noscript', 'movablekeys'],
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
-    keysOf: keysGiven,
+    keysOf: keysDeclared,
     ...(isHash && {
       complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),

@@ -1,0 +1,139 @@
+/** Keys that a procedure uses without declaring them are checked like declared ones, after its run. */
+import { expect, test } from 'vitest'
+import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { MemoryStore } from '../../chain/memory-store.ts'
+import type { Procedures } from '../../chain/procedures.ts'
+import { GIVEN_KEY } from '../../chain/slot-records.ts'
+import { createReplica } from '../../chain/state.ts'
+import { step } from '../../chain/step.ts'
+import { appendAtHead } from '../../chain/write-path.ts'
+import { OPERATORS } from '../../protocol/access.ts'
+import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { type Call, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asServerId,
+} from '../../protocol/ids.ts'
+import { answerBytesOf } from '../../protocol/programs.ts'
+import { rangesWithout, slotOf } from '../../protocol/slots.ts'
+
+const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
+const [n1, n2, declared, other] = [asServerId('n1'), asServerId('n2'), asKey('declared'), asKey('other')]
+const ALL = [[0, 16_383]] as const
+const MOVE: SlotMove = {
+  number: 1,
+  from: chain,
+  to: asChainId('c1'),
+  slots: [[slotOf(other), slotOf(other)]],
+}
+const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+
+/** The procedure is the name of a key. It answers with the value of that key; after a `+` it also sets it. */
+const procedures: Procedures = ({ procedure }, state) => {
+  const text = Buffer.from(procedure).toString('latin1')
+  const key = asKey(text.replace('+', ''))
+  state.undeclared?.use(key)
+  const put = { type: 'put', key, value: Buffer.from('set'), expiry: NEVER } as const
+  return { writes: text.startsWith('+') ? [put] : [], reply: state.newest(key)?.value ?? Buffer.from('none') }
+}
+const call = (text: string): Call => ({
+  type: 'call',
+  keys: [declared],
+  procedure: Buffer.from(text, 'latin1'),
+})
+
+/** The head of a chain, whose disk takes no time. */
+function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
+  const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), procedures })
+  const [sent, replies]: [ChainMessage[], string[]] = [[], []]
+  const out: Outbox = {
+    persist() {},
+    report() {},
+    flushStore() {},
+    note() {},
+    send: (_to, message) => sent.push(message),
+    tellChain: (_chain, _to, message) => sent.push(message),
+    reply: (_request, result) => {
+      if (result.type === 'failure') replies.push(result.code)
+      else if (result.type !== 'changes') replies.push(Buffer.from(answerBytesOf(result)).toString())
+    },
+  }
+  /** Returns the answers that the event has caused. */
+  const handle = (event: ReplicaEvent): string[] => {
+    step(replica, event, out)
+    step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites: 0 }, out)
+    step(replica, { type: 'flush' }, out)
+    return replies.splice(0)
+  }
+  const members = servers.map((server) => ({ server, incarnation, serving: true, leaving: false }))
+  const config = { chain, epoch, members, joining: null, slots: ALL, ...more }
+  handle({ type: 'config', config })
+  handle({ type: 'lease', untilMs: asMillis(1e9) })
+  const request = asRequestId(1)
+  return {
+    replica,
+    sent,
+    config,
+    handle,
+    read: (command: Call) => handle({ type: 'read', request, command, options: STRONG_READ }),
+    write: (command: WriteCommand) =>
+      handle({ type: 'write', request, owner: OPERATORS, identity: null, command }),
+    giveUpSlots: () => {
+      const at = replica.log.lastPosition
+      const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))
+      const writes = [{ key: GIVEN_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
+      appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+      handle({ type: 'flush' })
+    },
+  }
+}
+
+test('a read of an undeclared key that is dirty is discarded, and repeated when the tail has answered', () => {
+  const head = headOf([n1, n2])
+  expect(head.read(call(other))).toEqual(['none'])
+  head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NEVER, condition: null })
+  // The tail has committed and shown the new value, but its ack is still on the way.
+  expect(head.read(call(other))).toEqual([])
+  expect(head.sent.at(-1)).toMatchObject({ type: 'version-query', query: 1 })
+  const commit = head.replica.log.last
+  // A key that is written all the time does not make the read wait again.
+  head.write({ type: 'put', key: other, value: Buffer.from('newer'), expiry: NEVER, condition: null })
+  const message = { type: 'version-reply', epoch, query: 1, commit } as const
+  expect(head.handle({ type: 'message', from: n2, message }).at(-1)).toBe('new')
+})
+
+test('a run that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
+  const head = headOf([n1], { slots: rangesWithout(ALL, MOVE.slots) })
+  const { last } = head.replica.log
+  expect([head.read(call(other)), head.write(call(`+${other}`))].flat()).toEqual([
+    'CROSS_CHAIN',
+    'CROSS_CHAIN',
+  ])
+  expect([head.read(call(GIVEN_KEY)), head.write(call(`+${GIVEN_KEY}`))].flat()).toEqual([
+    'BAD_ARGUMENT',
+    'BAD_ARGUMENT',
+  ])
+  expect(head.replica.log.last).toBe(last)
+  expect([head.write(call('+own')), head.read(call('own'))].flat()).toEqual(['none', 'set'])
+})
+
+test('a run that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
+  const head = headOf([n1], { moving: MOVE })
+  expect(head.write(call(`+${other}`))).toEqual(['none'])
+  head.giveUpSlots()
+  const { last } = head.replica.log
+  expect([head.write(call(`+${other}`)), head.read(call(other))].flat()).toEqual([])
+  expect(head.replica.log.last).toBe(last)
+  const { moving: _, ...before } = head.config
+  const moved = { number: MOVE.number, with: MOVE.to }
+  const config = { ...before, epoch: asEpoch(2), slots: rangesWithout(ALL, MOVE.slots), moved }
+  expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
+  // The copy that is left here is not shown.
+  expect(head.read(call(other))).toEqual(['CROSS_CHAIN'])
+})
