@@ -243,11 +243,16 @@ function writesOf(mutations: readonly Mutation[], ground: Ground): Write[] {
   return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, ground)])).values()]
 }
 
+/** Room in the reply of a procedure for what surrounds the largest value, as in the reply of GETSET. */
+const AROUND_VALUE_BYTES = 16 * 1024
+
 /** Makes the changes of a procedure one entry, if it can hold them. */
 function called(call: Call, ground: Ground): Outcome {
   const { writes, reply } = ground.call(call)
   const refusal = refuseMutations(writes, ground.limits)
-  const replyBytesMax = ground.keepsResult ? ground.limits.valueBytesMax : ground.limits.readBytesMax
+  const replyBytesMax = ground.keepsResult
+    ? ground.limits.valueBytesMax + AROUND_VALUE_BYTES
+    : ground.limits.readBytesMax
   if (refusal !== null || reply.length > replyBytesMax) {
     const message = refusal?.message ?? `the reply has ${reply.length} bytes; the limit is ${replyBytesMax}`
     return refused('TOO_LARGE', message)

@@ -1,4 +1,4 @@
-import { KEY_BYTES_MAX, KEYS_PER_COMMAND_MAX, READ_BYTES_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
+import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX, READ_BYTES_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 
 /** All bounds of a replica. `checkLimits` checks them against each other. */
 export interface ChainLimits {
@@ -6,8 +6,8 @@ export interface ChainLimits {
   readonly valueBytesMax: number
   /** Bytes that the values of one multi-get may have together. */
   readonly readBytesMax: number
-  /** Keys that one transaction or multi-get may name. */
-  readonly keysPerCommandMax: number
+  /** Bytes of the keys that one command names (see `countedKeyBytes`), and of those that it changes. */
+  readonly commandKeyBytesMax: number
   /** Keys that one entry may change. */
   readonly writesPerEntryMax: number
   /** Entries above the commit watermark at the head; more writes are answered OVERLOADED. */
@@ -83,7 +83,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   keyBytesMax: KEY_BYTES_MAX,
   valueBytesMax: VALUE_BYTES_MAX,
   readBytesMax: READ_BYTES_MAX,
-  keysPerCommandMax: KEYS_PER_COMMAND_MAX,
+  commandKeyBytesMax: COMMAND_KEY_BYTES_MAX,
   writesPerEntryMax: 32_768,
   dirtyEntriesMax: 65_536,
   dirtyBytesMax: 256 * 1024 * 1024,

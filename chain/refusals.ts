@@ -4,7 +4,7 @@ import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 import type { Key, Millis } from '../protocol/ids.ts'
-import { isMillis, MILLIS_MAX } from '../protocol/limits.ts'
+import { isMillis, MILLIS_MAX, tooManyKeys } from '../protocol/limits.ts'
 import type { ChainLimits } from './limits.ts'
 
 export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
@@ -77,7 +77,7 @@ export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits
     keyBytes += write.key.length
     bytes += write.type === 'put' ? write.value.length : 0
   }
-  const keyBytesMax = limits.keysPerCommandMax * limits.keyBytesMax
+  const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
     return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
   if (bytes <= limits.valueBytesMax) return null
@@ -87,15 +87,12 @@ export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits
 
 function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
   const keys = keysOfCommand(command)
-  if (keys.length > limits.keysPerCommandMax) {
-    const message = `${command.type}: ${keys.length} keys; the limit is ${limits.keysPerCommandMax}`
-    return failure('BAD_ARGUMENT', message)
-  }
   for (const key of keys) {
     const refusal = refuseKey(key, limits.keyBytesMax)
     if (refusal !== null) return refusal
   }
-  return null
+  const excess = tooManyKeys(keys, limits.commandKeyBytesMax)
+  return excess === null ? null : failure('TOO_LARGE', excess)
 }
 
 export const refuseKey = (key: Key, bytesMax: number): Failure | null =>

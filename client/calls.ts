@@ -9,7 +9,6 @@ import type {
 } from '../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
-import { KEYS_PER_COMMAND_MAX } from '../protocol/limits.ts'
 import { bytesOfCommand } from '../protocol/message-bytes.ts'
 import { encodeProgram, type ProgramAnswer, programAnswerOf } from '../protocol/programs.ts'
 import { slotOf } from '../protocol/slots.ts'
@@ -29,7 +28,7 @@ import { checkFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import { collectionIn, refusalOf, statusOf, valuesOf } from './results.ts'
 import type { StoredValue } from './stored-value.ts'
-import { slotOfCommand } from './transaction.ts'
+import { checkKeyBytes, slotOfCommand } from './transaction.ts'
 
 type Failed = (error: Error) => void
 
@@ -74,8 +73,8 @@ export class Calls {
   /** Reads keys of any chains. The values come in the order of the keys. */
   readMany(keys: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
     return new Promise((resolve, reject) => {
-      if (keys.length > KEYS_PER_COMMAND_MAX)
-        throw badArgument(`getMany: ${keys.length} keys; the limit is ${KEYS_PER_COMMAND_MAX}`)
+      const all = keys.map(toKey)
+      checkKeyBytes('getMany', all)
       const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
       let missing = 0
       const read = (wanted: readonly KeyAt[]) => {
@@ -100,7 +99,7 @@ export class Calls {
         }
       }
       if (keys.length === 0) return resolve(values)
-      read(keys.map((key, index) => ({ key: toKey(key), index })))
+      read(all.map((key, index) => ({ key, index })))
     })
   }
 

@@ -119,7 +119,7 @@ export class Client {
   }
 
   /**
-   * Reads up to 1024 keys.
+   * Reads several keys. They may have 4 MiB together, and each counts as at least 128 bytes.
    *
    * Keys of one chain are read as one snapshot. Keys of different chains are not: a write may already show in
    * one and not yet in the other. Keys that share a `{tag}` share a chain.

@@ -2,7 +2,7 @@ import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { Compare, Condition, Mutation, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
-import { KEYS_PER_COMMAND_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
+import { tooManyKeys, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import { slotOf } from '../protocol/slots.ts'
 import { badArgument, toCondition, toExpiry, toKey, toValue } from './arguments.ts'
 import { COMPARE, checkFields, DELETE_STEP, PUT_STEP, TRANSACTION } from './option-fields.ts'
@@ -19,8 +19,7 @@ export function toTransaction(transaction: Transaction): {
   const writes = (transaction.write ?? []).map(toMutation)
   const command = { type: 'transaction', compares, reads, writes } as const
   const keys = [...compares.map((compare) => compare.key), ...reads, ...writes.map((write) => write.key)]
-  if (keys.length > KEYS_PER_COMMAND_MAX)
-    throw badArgument(`transaction: ${keys.length} keys; the limit is ${KEYS_PER_COMMAND_MAX}`)
+  checkKeyBytes('transaction', keys)
   let bytes = 0
   for (const write of writes) bytes += write.type === 'put' ? write.value.length : 0
   if (bytes > VALUE_BYTES_MAX) {
@@ -30,6 +29,12 @@ export function toTransaction(transaction: Transaction): {
     )
   }
   return { command, keys }
+}
+
+/** @throws {StoreError} `TOO_LARGE`: no server takes a command with these keys. */
+export function checkKeyBytes(call: string, keys: readonly Key[]): void {
+  const excess = tooManyKeys(keys)
+  if (excess !== null) throw new StoreError('TOO_LARGE', `${call}: ${excess}`)
 }
 
 function toCompare(compare: TransactionCompare): Compare {

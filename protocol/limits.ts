@@ -26,8 +26,25 @@ export const KEY_BYTES_MAX = 4096
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024
 /** Most bytes of all values in one multi-get. The reply must fit into a frame. */
 export const READ_BYTES_MAX = 32 * 1024 * 1024
-/** Most keys that one transaction or multi-get may name. */
-export const KEYS_PER_COMMAND_MAX = 1024
+/** Most bytes of all keys that one command or transaction names, and of all that it changes. */
+export const COMMAND_KEY_BYTES_MAX = 4 * 1024 * 1024
+/** A shorter key of a command counts as this many bytes, because it takes memory and time as well. */
+export const COUNTED_KEY_BYTES_MIN = 128
+
+/** Adds up keys as `COMMAND_KEY_BYTES_MAX` counts them. */
+export function countedKeyBytes(keys: readonly string[]): number {
+  let bytes = 0
+  for (const { length } of keys) bytes += Math.max(length, COUNTED_KEY_BYTES_MIN)
+  return bytes
+}
+
+/** Explains why these keys are too much for one command; null: they are not. */
+export function tooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
+  const bytes = countedKeyBytes(keys)
+  if (bytes <= bytesMax) return null
+  return `${keys.length} keys count as ${bytes} bytes, each as at least ${COUNTED_KEY_BYTES_MIN}; the limit is ${bytesMax}`
+}
+
 /** Most messages of a client in one body. The work of one turn must not keep all others waiting. */
 export const CLIENT_MESSAGES_MAX = 16_384
 /** Most messages of a server in one body. */

@@ -2,8 +2,9 @@
  * Bounds of request fields, taken from the one place that states them. Tests and workloads draw from here.
  */
 import {
+  COMMAND_KEY_BYTES_MAX,
+  COUNTED_KEY_BYTES_MIN,
   KEY_BYTES_MAX,
-  KEYS_PER_COMMAND_MAX,
   MILLIS_MAX,
   NUMBER_MAX,
   VALUE_BYTES_MAX,
@@ -21,7 +22,8 @@ const upTo = (greatest: number, least = 0): Edges => ({ least, greatest, beyond:
 export const EDGES = {
   keyBytes: upTo(KEY_BYTES_MAX, 1),
   valueBytes: upTo(VALUE_BYTES_MAX),
-  keysPerCommand: upTo(KEYS_PER_COMMAND_MAX, 1),
+  /** The number of short keys. */
+  keysPerCommand: upTo(COMMAND_KEY_BYTES_MAX / COUNTED_KEY_BYTES_MIN, 1),
   /** Time at which a key expires. A later time than the greatest is replaced by the greatest. */
   expiresAtMs: { ...upTo(MILLIS_MAX, 1), beyond: 2 ** 60 },
   durationMs: upTo(MILLIS_MAX, 1),

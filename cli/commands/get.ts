@@ -1,6 +1,6 @@
 import { READ_POLICIES } from '../../client/core/events.ts'
 import type { StoredValue } from '../../client/index.ts'
-import { KEYS_PER_COMMAND_MAX } from '../../protocol/limits.ts'
+import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { jsonBytes } from '../../runtime/json-records.ts'
 import { toConsistency, UsageError } from '../arguments.ts'
 import { quoted, showLine, showText } from '../bytes.ts'
@@ -8,6 +8,9 @@ import { command } from '../command.ts'
 import { flag, several, textOr } from '../option-kinds.ts'
 import { fail, Lines } from '../output.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
+
+/** The number of keys that fit into one command, however long they are. */
+const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
 
 /** Options for the freshness of a read, and for the replica that answers it. */
 export const readOptions = {
@@ -43,8 +46,8 @@ export const getCommand = command({
     const how = { consistency: toConsistency(args.consistency), readPolicy: args['read-policy'] }
     await withStore(args, async (client) => {
       const lines = new Lines()
-      for (let i = 0; i < keys.length; i += KEYS_PER_COMMAND_MAX) {
-        const some = keys.slice(i, i + KEYS_PER_COMMAND_MAX)
+      for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
+        const some = keys.slice(i, i + KEYS_AT_ONCE)
         const values = await client.getMany(some, how)
         for (const [j, key] of some.entries()) {
           const value = values[j] ?? null

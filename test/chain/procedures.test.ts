@@ -27,7 +27,7 @@ test('what a procedure changes is one entry, or nothing if no entry can hold it'
   expect(small.result).toMatchObject({ type: 'read-back', version: 7, reads: [{ value: reply }] })
   const tooMuch = [
     { writes: [put(CHAIN_LIMITS.valueBytesMax + 1)], reply },
-    { writes: [put(1)], reply: new Uint8Array(CHAIN_LIMITS.valueBytesMax + 1) },
+    { writes: [put(1)], reply: new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax) },
     { writes: Array(CHAIN_LIMITS.writesPerEntryMax + 1).fill(put(0)), reply },
   ]
   for (const outcome of tooMuch)
@@ -35,8 +35,13 @@ test('what a procedure changes is one entry, or nothing if no entry can hold it'
 })
 
 test('a reply that no entry has to hold may be as long as that of a read', () => {
-  const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + 1)
+  const reply = new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax)
   expect(called({ writes: [], reply }, false).result.type).toBe('read-back')
+})
+
+test('a reply that an entry holds has room for the largest value, as GETSET through a proxy needs', () => {
+  const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + '$8388608\r\n\r\n'.length + 1)
+  expect(called({ writes: [], reply }).result.type).toBe('read-back')
 })
 
 test('a read cannot change anything', () => {

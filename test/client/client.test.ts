@@ -229,7 +229,7 @@ describe('arguments', () => {
     expect(await codeOf(client.increment('k', 0.5))).toBe('BAD_ARGUMENT')
     expect(await codeOf(client.put('k', 5 as never))).toBe('BAD_ARGUMENT')
     expect(await codeOf(client.transaction({}))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.getMany(new Array(1025).fill('k')))).toBe('BAD_ARGUMENT')
+    expect(await codeOf(client.getMany(new Array(32_769).fill('k')))).toBe('TOO_LARGE')
     expect(await codeOf(client.scan({ pageSize: 0 }).next())).toBe('BAD_ARGUMENT')
     const [a, b] = keysOfTwoChains()
     const across = await rejection(client.transaction({ read: [a, b] }))

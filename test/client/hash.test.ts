@@ -218,3 +218,10 @@ describe('a watch', () => {
     watch.close()
   })
 })
+
+test('getMany, a transaction and a script take 1,500 keys', async () => {
+  const keys = Array.from({ length: 1500 }, (_, i) => `{many}${i}`)
+  await client.transaction({ write: keys.map((key) => ({ key, value: key })) })
+  expect((await client.getMany(keys)).map((found) => found?.text())).toEqual(keys)
+  expect(await client.script("return redis.call('DEL', unpack(KEYS))", { keys })).toBe(1500)
+})

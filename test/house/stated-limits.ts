@@ -7,7 +7,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/limits.ts': [
       'key | 1 to {KEY_BYTES_MAX} bytes',
       'value | up to {VALUE_BYTES_MAX} MiB',
-      '`transaction` | {KEYS_PER_COMMAND_MAX};',
+      '`transaction` | {COMMAND_KEY_BYTES_MAX} MiB, each counted as at least {COUNTED_KEY_BYTES_MIN} bytes',
     ],
     'chain/limits.ts': ['{dirtyEntriesMax} or {dirtyBytesMax} MiB, then `OVERLOADED`'],
     'client/arguments.ts': ['with retries | up to {TIMEOUT_MS_MAX} minutes'],
@@ -131,7 +131,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'chain/limits.ts': ['changes at most {writesPerEntryMax} items'],
     'protocol/limits.ts': [
       'A key has 1 to {KEY_BYTES_MAX} bytes, any bytes, and a value at most {VALUE_BYTES_MAX} MiB',
-      'names at most {KEYS_PER_COMMAND_MAX} keys',
+      'have at most {COMMAND_KEY_BYTES_MAX} MiB together. Each counts as at least {COUNTED_KEY_BYTES_MIN} bytes',
     ],
     'runtime/doors/redis/channels.ts': [
       'together may use {NAMES_BYTES_MAX} MiB, and patterns {PATTERNS_BYTES_MAX} MiB',

@@ -79,7 +79,7 @@ const EMPTY: ProcedureState = { newest: () => null, newestFrom: () => [], seq: a
 function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {
   const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
   const given = requests.map((words) => Args.of(words)).map((args) => ({ command: commandOf(args), args }))
-  const program = new Program(given, { protocol: 2, principal: null, door: { host } })
+  const program = new Program(given, { protocol: 2, principal: null, door: { host, proxies: false } })
   const { writes, reply } = runProgram(program, state, host)
   const answer = decodeAnswer(reply)
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }

@@ -57,7 +57,9 @@ class Keys {
   }
 
   many({ keysPerCommand, keyBytes }: Numbers): Buffer[] {
-    return Array.from({ length: keysPerCommand }, (_, place) => this.of(keyBytes, place))
+    // The keys of one command are bounded together.
+    const bytes = keysPerCommand < EDGES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
+    return Array.from({ length: keysPerCommand }, (_, place) => this.of(bytes, place))
   }
 
   /** Path of a znode. */

@@ -120,7 +120,9 @@ export class Connection extends ClientState implements RedisSession {
   }
 
   get inputBytes(): number {
-    return this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes
+    return (
+      this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes + this.multi.watchedBytes
+    )
   }
 
   get closed(): boolean {

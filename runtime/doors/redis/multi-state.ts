@@ -1,5 +1,6 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
 import type { Key, Seq } from '../../../protocol/ids.ts'
+import { countedKeyBytes } from '../../../protocol/limits.ts'
 import type { Command, Request } from './command.ts'
 import { ReplyError } from './reply-error.ts'
 import { LIMITS } from './settings.ts'
@@ -17,6 +18,7 @@ export class MultiState<Known extends Command> {
   calls: Request<Known>[] = []
   bytes = 0
   readonly watched = new Map<Key, Seq | null>()
+  watchedBytes = 0
 
   static isAtOnce(command: Command): boolean {
     return AT_ONCE.has(command.name)
@@ -35,12 +37,22 @@ export class MultiState<Known extends Command> {
     this.calls.push(call)
   }
 
+  watch(key: Key, version: Seq | null): void {
+    this.watched.set(key, version)
+    this.watchedBytes += countedKeyBytes([key])
+  }
+
+  unwatch(): void {
+    this.watched.clear()
+    this.watchedBytes = 0
+  }
+
   /** Ends the transaction, and forgets the watched keys. */
   clear(): void {
     this.isOpen = false
     this.isSpoilt = false
     this.calls = []
     this.bytes = 0
-    this.watched.clear()
+    this.unwatch()
   }
 }

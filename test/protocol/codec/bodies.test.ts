@@ -8,18 +8,13 @@ import {
   encodeServerBodies,
 } from '../../../protocol/codec/client-codec.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
-import {
-  CHAIN_MESSAGES_MAX,
-  CLIENT_MESSAGES_MAX,
-  KEYS_PER_COMMAND_MAX,
-  VALUE_BYTES_MAX,
-} from '../../../protocol/limits.ts'
+import { CHAIN_MESSAGES_MAX, CLIENT_MESSAGES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
-const keys = Array.from({ length: KEYS_PER_COMMAND_MAX }, (_, i) => asKey(`k${i}`))
+const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
 
-/** Transactions that read as many keys as they may. */
+/** Transactions that read many keys. */
 const transactions = (count: number): ClientMessage[] =>
   Array.from({ length: count }, (_, call) => {
     const command = { type: 'transaction', compares: [], reads: keys, writes: [] } as const

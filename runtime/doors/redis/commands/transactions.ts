@@ -1,4 +1,4 @@
-import { KEYS_PER_COMMAND_MAX } from '../../../../protocol/limits.ts'
+import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../../../protocol/limits.ts'
 import { ALL_KEYS, fullName, keysFrom, type Request } from '../command.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
 import { refusalOf } from '../permissions.ts'
@@ -9,8 +9,6 @@ import type { Answer, Done, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { isTracked } from '../tracking.ts'
 
-/** EXEC has to compare all watched keys in one command. */
-const WATCHED_MAX = KEYS_PER_COMMAND_MAX / 2
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 async function watch(session: RedisSession, args: Args): Promise<Answer> {
@@ -18,13 +16,14 @@ async function watch(session: RedisSession, args: Args): Promise<Answer> {
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
   const keys = keysFrom(args, 1)
   const { chain } = door.routeFor(session, WATCH, keys)
-  const fresh = keys.filter((key) => !multi.watched.has(key))
-  if (fresh.length + multi.watched.size > WATCHED_MAX)
-    throw new ReplyError(`ERR a connection watches at most ${WATCHED_MAX} keys`)
+  const fresh = [...new Set(keys)].filter((key) => !multi.watched.has(key))
+  // EXEC has to compare all watched keys in one command.
+  if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
+    throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
   if (fresh.length > 0) {
     const result = await door.read(chain, { type: 'get', keys: fresh })
     const values = result.type === 'values' ? result.values : []
-    for (const [i, key] of fresh.entries()) multi.watched.set(key, values[i]?.version ?? null)
+    for (const [i, key] of fresh.entries()) multi.watch(key, values[i]?.version ?? null)
   }
   return (reply) => reply.ok()
 }
@@ -101,7 +100,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     summary: 'Forgets what is watched.',
     now: ({ multi }, _, reply) => {
-      multi.watched.clear()
+      multi.unwatch()
       reply.ok()
     },
   },
