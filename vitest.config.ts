@@ -55,6 +55,7 @@ const LONGER = [
     'edges',
     'nats-brokers',
     'users-restored',
+    'moving-data',
     'write-order',
     'idle-client',
   ].map((name) => `test/cluster/${name}.test.ts`),

@@ -49,7 +49,8 @@ export const importCommand = command({
     const source = await openInput(args.file, HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
-      if (isRdb(source.first)) {
+      // An RDB file that was cut off at its first bytes must not count as a file without lines.
+      if (isRdb(source.first) || args.file.endsWith('.rdb')) {
         const { name } = source
         const fd = source.file?.fd ?? (await keepInFile(source.chunks))
         // The check may take minutes, in which a client would not answer its servers. So it connects later.

@@ -208,6 +208,11 @@ describe('import', () => {
     expect(await stateAt(solo.door.port)).toEqual({})
   })
 
+  test('refuses an empty dump.rdb, as a failed transfer leaves it', async () => {
+    writeFileSync(file, '')
+    expect(await run(file)).toMatchObject({ status: 1, stderr: expect.stringContaining('cut off') })
+  })
+
   test('goes on where it was interrupted, also within a list', async () => {
     const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
     for (const list of lists) await redis.rpush(list, ...MEMBERS)

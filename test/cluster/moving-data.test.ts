@@ -1,0 +1,90 @@
+/** An RDB file is imported, and exported again, while heads die and slots move. */
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { Client } from '../../client/index.ts'
+import { LocalOperator } from '../../runtime/processes/local-operator.ts'
+import { stateAt } from '../cli/redis-state.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { memberAt, type TestCluster, until, withCluster } from '../support/cluster.ts'
+import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
+
+/** Lists of several records, which would show a write that happened twice, and many small keys. */
+const FILL = `
+  for i = 1, 20 do
+    for item = 1, 2500 do redis.call('RPUSH', 'list ' .. i, item) end
+    redis.call('PEXPIREAT', 'list ' .. i, 4000000000000 + i)
+    redis.call('ZADD', 'zset ' .. i, i, 'member')
+  end
+  for i = 1, 3000 do redis.call('SET', 'key ' .. i, i) end`
+
+let real: RealRedis
+let redis: Redis
+let file: Buffer
+let expected: Awaited<ReturnType<typeof stateAt>>
+
+beforeAll(async () => {
+  real = await startRealRedis({ cluster: false })
+  redis = new Redis(real.port)
+  for (const database of [1, 0]) {
+    await redis.select(database)
+    await redis.eval(FILL, 0)
+  }
+  await redis.save()
+  const [, directory = ''] = (await redis.config('GET', 'dir')) as string[]
+  file = readFileSync(join(directory, 'dump.rdb'))
+  expected = await stateAt(real.port)
+})
+
+afterAll(async () => {
+  redis?.disconnect()
+  await real?.stop()
+})
+
+const run = ({ cluster }: TestCluster, words: readonly string[], input: Buffer = Buffer.alloc(0)) =>
+  catenary([...words, '--timeout', '60s'], { env: { CATENARY_SERVERS: cluster.clientServers.join() }, input })
+
+const hasKeys = async (client: Client) => (await client.scan({ pageSize: 1 }).next()).done !== true
+
+/** Exports into the emptied Redis, which must then hold what it held at first. */
+async function expectAllBack(testing: TestCluster): Promise<void> {
+  const { status, stdout, stderr } = await run(testing, ['export', '--format', 'resp'])
+  expect(status, stderr).toBe(0)
+  await redis.flushall()
+  expect(spawnSync('redis-cli', ['-p', `${real.port}`, '--pipe'], { input: stdout }).status).toBe(0)
+  expect(await stateAt(real.port)).toEqual(expected)
+}
+
+test('every key arrives once, although slots move and a head dies', () =>
+  withCluster({ coordinators: 1 }, async (testing) => {
+    const { cluster } = testing
+    const [client, head] = [await testing.connect(), await memberAt(cluster, 'head')]
+    const operator = new LocalOperator(cluster)
+    try {
+      let isOver = false
+      const importing = run(testing, ['import', '-', '--outstanding', '16'], file).finally(() => {
+        isOver = true
+      })
+      await until('the import has begun', () => hasKeys(client))
+      await operator.scaleChains(2)
+      await cluster.process(head).kill()
+      expect(isOver).toBe(false)
+      cluster.process(head).start()
+      const { status, stderr } = await importing
+      expect(status, stderr).toBe(0)
+      await operator.untilSlotsRest()
+      await operator.scaleChains(1)
+      await expectAllBack(testing)
+    } finally {
+      await operator.close()
+    }
+  }))
+
+test('collections are imported with a replication that runs no scripts', () =>
+  withCluster({ coordinators: 1, protocol: 'raft' }, async (testing) => {
+    const { status, stderr } = await run(testing, ['import', '-'], file)
+    expect(status, stderr).toBe(0)
+    await expectAllBack(testing)
+  }))
