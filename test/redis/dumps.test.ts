@@ -251,7 +251,11 @@ describe('payloads', () => {
     const texts = (count: number) =>
       Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
     expect(sizeOf(sealed(texts(3)))).toBe(3 * (unpacked + 1))
-    await expect(door.restore('bomb', 0, sealed(texts(200)))).rejects.toThrow('ERR Bad data format')
+    await expect(door.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
+    // Each of these is small enough. Together they unpack too much.
+    const transaction = door.multi()
+    for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, sealed(texts(1)), 'REPLACE')
+    await expect(transaction.exec()).rejects.toThrow('too much at once')
     const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
     const empty = [14, ...length(5001), ...parts, ...string(ziplist([LETTERS]))]
     await expect(door.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
@@ -305,7 +309,7 @@ describe('payloads', () => {
 function sizeOf(payload: Buffer): number {
   let size = 0
   try {
-    const value = readDump(payload)
+    const value = readDump(payload, () => {})
     if (value?.type === 'string') return value.value.length
     if (value === null || value.type === 'unsupported') return 0
     for (const [name, bytes] of value.members) size += 1 + name.length + bytes.length

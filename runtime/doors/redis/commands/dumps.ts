@@ -2,7 +2,7 @@
 import { CHAIN_LIMITS } from '../../../../chain/limits.ts'
 import { rootOf } from '../../../../protocol/collections.ts'
 import type { Key } from '../../../../protocol/ids.ts'
-import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
+import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { itemsBetween, push } from '../list.ts'
@@ -18,6 +18,8 @@ import { expiryAt } from './set-options.ts'
 
 /** Most members that RESTORE takes, because one program cannot write more. */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
+/** Most bytes of a payload and of its unpacked strings together. The largest value always fits. */
+const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
 
 const dump: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
@@ -28,6 +30,7 @@ const dump: Run = (space, args, reply) => {
   const collection = type === 'string' ? null : collectionAt(space, key, type)
   if (collection === null) writer.string(found.value)
   else writeMembers(collection, writer)
+  space.spendBytes(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
@@ -79,8 +82,15 @@ const restore: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
   if (int64(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
+  let bytes = 0
+  const charge = (more: number) => {
+    bytes += more
+    if (bytes > PAYLOAD_BYTES_MAX)
+      throw new ReplyError('ERR this payload is too large to be restored at once')
+    space.spendBytes(more)
+  }
   try {
-    putValue(space, key, readDump(Buffer.from(args.bytes(3))))
+    putValue(space, key, readDump(Buffer.from(args.bytes(3)), charge))
   } catch (error) {
     throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
   }

@@ -40,12 +40,12 @@ const STRING_BYTES_MAX = 512 * 1024 * 1024
 /** Reads the numbers and strings of which serialised values are made. Every method throws `RdbError`. */
 export class RdbReader {
   readonly #source: ByteSource
-  #unpackedBytesLeft: number
+  readonly #beforeUnpacking: (bytes: number) => void
 
-  /** All compressed strings together may unpack to at most `unpackedBytesMax` bytes. */
-  constructor(source: ByteSource, unpackedBytesMax: number) {
+  /** @param beforeUnpacking - gets the length that a compressed string will have. It may throw. */
+  constructor(source: ByteSource, beforeUnpacking: (bytes: number) => void = () => {}) {
     this.#source = source
-    this.#unpackedBytesLeft = unpackedBytesMax
+    this.#beforeUnpacking = beforeUnpacking
   }
 
   get done(): boolean {
@@ -90,9 +90,8 @@ export class RdbReader {
     if (form !== COMPRESSED) throw new RdbError('a string has an unknown form')
     const packedBytes = this.length()
     const unpackedBytes = this.length()
-    this.#unpackedBytesLeft -= unpackedBytes
-    if (unpackedBytes > STRING_BYTES_MAX || this.#unpackedBytesLeft < 0)
-      throw new RdbError('compressed strings are too long')
+    if (unpackedBytes > STRING_BYTES_MAX) throw new RdbError('a compressed string is too long')
+    this.#beforeUnpacking(unpackedBytes)
     return unpackLzf(this.take(packedBytes), unpackedBytes)
   }
 }

@@ -5,7 +5,7 @@ import { RdbError } from './rdb-error.ts'
 const END = 0xff
 
 /** Entries take all bytes that they need from the string itself, and none of them is compressed. */
-const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new MemorySource(bytes), 0)
+const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new MemorySource(bytes))
 
 const signed = (reader: RdbReader, byteCount: number): Buffer =>
   textBytes(

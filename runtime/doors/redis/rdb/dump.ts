@@ -1,6 +1,5 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../../../protocol/collections.ts'
-import { READ_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { textOf, toInt64 } from '../numbers.ts'
 import { MemorySource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
@@ -15,17 +14,19 @@ const CHECKSUM_BYTES = 8
 /**
  * Reads a payload. Its members are read from it on the way.
  *
+ * @param charge - gets the number of bytes before they are summed up or unpacked. It may throw.
  * @returns null: it is not what DUMP has made, was changed since, or has an unknown version.
  * @throws {RdbError} the checksum is right, but the value is damaged or unknown.
  */
-export function readDump(payload: Buffer): RdbValue | null {
+export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbValue | null {
+  charge(payload.length)
   const checksumAt = payload.length - CHECKSUM_BYTES
   const versionAt = checksumAt - VERSION_BYTES
   const dialect = versionAt < 0 ? null : dialectOf(payload.readUInt16LE(versionAt))
   if (dialect === null) return null
   const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
   if (!checksum.equals(payload.subarray(checksumAt))) return null
-  const reader = new RdbReader(new MemorySource(payload.subarray(0, versionAt)), READ_BYTES_MAX)
+  const reader = new RdbReader(new MemorySource(payload.subarray(0, versionAt)), charge)
   return readValue(reader, reader.byte(), dialect)
 }
 

@@ -63,7 +63,7 @@ type RdbItem = RdbKey | { readonly type: 'other'; readonly what: string }
  * @throws {RdbError} the file is damaged or of another kind. A wrong checksum only shows after the last item.
  */
 export function* itemsOfRdb(source: RdbSource): Generator<RdbItem, void> {
-  const reader = new RdbReader(source, Number.POSITIVE_INFINITY)
+  const reader = new RdbReader(source)
   const { version, dialect } = readHeader(reader)
   let database = 0
   let expiresAt: number | null = null
