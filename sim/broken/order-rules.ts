@@ -26,7 +26,7 @@ export const ORDER_RULES = {
         '  }\n' +
         '  request.chain = chain\n',
       noticed: { by: 1, within: 100 },
-      faults: 'move-slots',
+      faults: 'slot-moves',
     },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

@@ -119,13 +119,21 @@ test('a program travels in a message with others, and is then encoded', () => {
 test('however many connections a user has, his writes leave room for those of others', () => {
   // Nothing is ever answered.
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
-  const door = { store: { write: () => {} }, writesOnWay: new WritesOnWay(), routeFor }
+  const door = {
+    store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
+    writesOnWay: new WritesOnWay(),
+    routeFor,
+  }
   const args = Args.of(['SET', 'k', 'v'])
   const fill = (name: string, connections: number): number => {
     const session = { door, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
     for (let i = 0; i < connections; i++) {
-      const pipeline = new Pipeline(session as unknown as RedisSession, () => {})
+      const pipeline = new Pipeline(
+        session as unknown as RedisSession,
+        { receivedBytes: 0, takenBytes: 0 },
+        () => {},
+      )
       while (pipeline.add(commandOf(args), args)) count++
     }
     return count

@@ -171,6 +171,56 @@ describe('pipelines', () => {
     })
   })
 
+  test('WriteOrder: behind TRYAGAIN, the requests that have arrived are refused, and their repetition is not', async () => {
+    const wire = await RedisWire.open(solo.door.port)
+    const store = vi.spyOn(LocalStore.prototype, 'write')
+    store.mockImplementationOnce((_chain, _command, done) => {
+      done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
+      return false
+    })
+    const requests = [set('1'), ['SET', 'b', '1'], GET, ['PING'], ['MULTI'], set('2'), ['EXEC']]
+    const replies = async () => {
+      wire.send(Buffer.concat(requests.map((request) => encodeRequest(request))))
+      const all: string[] = []
+      for (const _ of requests) all.push((await wire.reply()).trim().split('\n').at(-1) ?? '')
+      return all
+    }
+    const again = '-TRYAGAIN busy'
+    try {
+      expect(await replies()).toEqual([again, again, again, '+PONG', '+OK', '+QUEUED', again])
+      expect(await replies()).toEqual(['+OK', '+OK', '1', '+PONG', '+OK', '+QUEUED', '+OK'])
+    } finally {
+      store.mockRestore()
+      wire.close()
+    }
+  })
+
+  test('WriteOrder: behind MOVED, the requests of that slot follow it, even if the slot is here by then', async () => {
+    const door = vi.spyOn(Door.prototype, 'routeFor')
+    door.mockImplementationOnce(() => {
+      throw new ReplyError('MOVED 1 h:1')
+    })
+    const { replies } = await together([set('1'), ['SET', 'b', '1'], set('2'), GET]).finally(() =>
+      door.mockRestore(),
+    )
+    expect(replies).toEqual(['-MOVED 1 h:1', '+OK', '-MOVED 1 h:1', '-MOVED 1 h:1'])
+  })
+
+  test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
+    const wire = await RedisWire.open(solo.door.port)
+    const { write } = LocalStore.prototype
+    const store = vi.spyOn(LocalStore.prototype, 'write')
+    store.mockImplementationOnce(function (this: LocalStore, chain, command, done) {
+      setImmediate(() => write.call(this, chain, command, done))
+      return false
+    })
+    wire.send(Buffer.concat([set('1'), set('2'), GET].map((request) => encodeRequest(request))))
+    const replies = [await wire.reply(), await wire.reply(), await wire.reply()]
+    store.mockRestore()
+    wire.close()
+    expect(replies).toEqual(['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n'])
+  })
+
   test('reads of large values, and long rows of reads, wait for the write before them', async () => {
     expect((await together([set('x'.repeat(20_000)), GET])).onWay).toBe(1)
     expect((await together([set('1'), ...Array(100).fill(GET)])).onWay).toBe(65)

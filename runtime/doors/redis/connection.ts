@@ -82,7 +82,7 @@ export class Connection extends ClientState implements RedisSession {
     this.lastActiveMs = this.openedMs
     this.queue = door.store.scheduler.queue(() => this.#work())
     this.#principal = door.access.initial
-    this.pipeline = new Pipeline(this, () => {
+    this.pipeline = new Pipeline(this, this.#reader, () => {
       if (!this.#working) this.queue.wake()
     })
     this.remote = remoteText(socket)

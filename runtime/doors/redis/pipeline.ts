@@ -27,12 +27,14 @@ import {
   type Work,
   writeOf,
 } from './operations.ts'
+import { type InputPositions, RefusedWrites } from './refused-writes.ts'
 import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Done, DoorServices, RedisSession, Transaction } from './session.ts'
 import { LIMITS } from './settings.ts'
 import type { WriteLane } from './store.ts'
+import type { Route } from './topology.ts'
 import { isTracked } from './tracking.ts'
 
 /** Requests that the store carries out in one piece. */
@@ -61,6 +63,7 @@ export class Pipeline {
   readonly #door: DoorServices
   readonly #answered: () => void
   readonly #lane: WriteLane
+  readonly #refused: RefusedWrites
   /** Complete batches in order: either writes, which have all been sent, or reads, which go one at a time. */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
@@ -70,11 +73,12 @@ export class Pipeline {
   #readsInRow = 0
 
   /** The store calls `answered` from inside, so that function must not call the store. */
-  constructor(session: RedisSession, answered: () => void) {
+  constructor(session: RedisSession, input: InputPositions, answered: () => void) {
     this.#session = session
     this.#door = session.door
     this.#answered = answered
     this.#lane = session.door.store.openLane()
+    this.#refused = new RefusedWrites(input)
   }
 
   get isEmpty(): boolean {
@@ -103,7 +107,7 @@ export class Pipeline {
     const keys = keysOf(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#batchOf({ command, args: args.keep(), keys }, null))
-    const { chain, isHead } = this.#door.routeFor(this.#session, command, keys)
+    const { chain, isHead } = this.#route(command, keys)
     const last = this.#batches.at(-1)
     if (isWrite(command)) {
       if (!this.#mayGoToHead(chain)) return false
@@ -189,6 +193,19 @@ export class Pipeline {
     return true
   }
 
+  /**
+   * @throws {ReplyError} the keys are elsewhere, or the request must stay behind a write that was refused.
+   */
+  #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+    this.#refused.check(keys)
+    try {
+      return this.#door.routeFor(this.#session, command, keys)
+    } catch (error) {
+      if (error instanceof ReplyError && isWrite(command)) this.#refused.note(error.message, keys[0] as Key)
+      throw error
+    }
+  }
+
   #batchOf(request: KeyedRequest, chain: ChainId | null, isAtHead = false): Batch {
     return {
       requests: [request],
@@ -210,7 +227,7 @@ export class Pipeline {
     if (batch.keys.length > 0) {
       // A server that can carry out a write can also answer the reads.
       const write = batch.requests.find(({ command }) => isWrite(command))?.command
-      const { chain } = this.#door.routeFor(this.#session, write ?? READ, batch.keys)
+      const { chain } = this.#route(write ?? READ, batch.keys)
       return this.#start({ ...batch, chain, isAtHead: write !== undefined })
     }
     const outcome = runWithoutKeys(batch, this.#session)
@@ -320,7 +337,7 @@ export class Pipeline {
     if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
-        door.refuse(reply, failureText(outcome, keys[0] ?? null, door.topology))
+        this.#showFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
     else {
       if (transaction !== null) transaction.show(outcome, reply)
@@ -332,6 +349,12 @@ export class Pipeline {
     batch.held.end()
     if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
     else if (this.#readKeysMax < LIMITS.readKeysMax) this.#readKeysMax *= 2
+  }
+
+  #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
+    const text = failureText(failure, key, this.#door.topology)
+    if (key !== null && requests.some(({ command }) => isWrite(command))) this.#refused.note(text, key)
+    this.#door.refuse(reply, text)
   }
 
   /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */

@@ -141,6 +141,9 @@ export class RequestReader {
   /** The request in `args` has been handed out. */
   #complete = true
 
+  /** The number of bytes that have arrived so far. */
+  receivedBytes = 0
+
   constructor(limits: RequestLimits) {
     this.#limits = limits
   }
@@ -150,7 +153,13 @@ export class RequestReader {
     return this.#end - this.#start + (this.#complete ? 0 : PLACE_BYTES * this.args.count)
   }
 
+  /** The number of bytes up to the end of the last request that was handed out. */
+  get takenBytes(): number {
+    return this.receivedBytes - (this.#end - this.#start)
+  }
+
   push(chunk: Buffer): void {
+    this.receivedBytes += chunk.length
     const rest = this.#end - this.#start
     if (rest === 0) {
       this.#buffer = chunk
