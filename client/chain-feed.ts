@@ -188,6 +188,7 @@ export class ChainFeed {
     const { changes, next, move } = await this.#ports.askChanges(this.chain, command)
     const fresh = changes.map(readChange).filter((change) => !this.#isKnown(change))
     this.#put(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
+    if (this.#after === null) this.position = next.seq + 1
     this.#after = next
     if (this.#covered.every(({ at }) => at <= next.seq)) this.#covered = []
     if (move === undefined) return

@@ -4,7 +4,7 @@
  * them can share the work.
  */
 import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
-import type { Change, Client, WatchOptions } from '../../../client/index.ts'
+import type { Change, Client, Watch } from '../../../client/index.ts'
 import { type ErrorCode, StoreError } from '../../../protocol/errors.ts'
 import { checkNodeName } from '../../../protocol/transport.ts'
 import { connectNats } from '../../../transport/nats-connect.ts'
@@ -232,7 +232,7 @@ class FeedPublisher {
   readonly #connection: NatsConnection
   readonly #options: NatsGatewayOptions
   #closed = false
-  #watch: ReturnType<Client['watch']> | null = null
+  #watch: Watch | null = null
 
   constructor(connection: NatsConnection, options: NatsGatewayOptions) {
     this.#connection = connection
@@ -242,23 +242,31 @@ class FeedPublisher {
 
   async #run(): Promise<void> {
     const { client, logger } = this.#options
-    let how: WatchOptions = {}
+    /** The changes before these positions have reached the broker. Null: the feed begins at the present. */
+    let sent: Readonly<Record<string, number>> | null = null
+    let hasGap = false
     while (!this.#closed) {
-      const watch = client.watch('', how)
+      const watch: Watch = client.watch('', sent === null ? {} : { fromSeq: sent })
       this.#watch = watch
       try {
         await watch.ready()
-        logger.info({ positions: watch.positions }, 'changes are published from here on')
+        sent = watch.positions
+        if (hasGap) await this.#tellGap(sent)
+        hasGap = false
+        logger.info({ positions: sent }, 'changes are published from here on')
         for (;;) {
           const page = await watch.nextPage()
           if (page.length === 0) return
           this.#publish(page)
           await this.#connection.flush() // a broker that reads slowly is waited for
+          sent = watch.positions
         }
       } catch (error) {
         if (this.#closed) return
+        watch.close()
         const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
-        how = isLost ? {} : { fromSeq: watch.positions }
+        if (isLost) sent = null
+        hasGap ||= isLost
         logger.warn(
           { err: error },
           isLost ? 'the feed has a gap: it begins anew' : 'the feed waits, and goes on where it was',
@@ -266,6 +274,13 @@ class FeedPublisher {
         await new Promise((resolve) => setTimeout(resolve, FEED_RETRY_MS))
       }
     }
+  }
+
+  /** Tells the subscribers that changes before these positions are missing. */
+  #tellGap(positions: Readonly<Record<string, number>>): Promise<void> {
+    const body = Buffer.from(JSON.stringify({ gap: true, positions }))
+    this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
+    return this.#connection.flush()
   }
 
   #publish(changes: readonly Change[]): void {

@@ -79,14 +79,22 @@ async function changes(client: Client, request: Json): Promise<Reply> {
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
     throw bad('from is a seq, or the positions of an earlier answer')
   const { waitMs = WAIT_MS } = pick(request, { waitMs: 'number' }) as { waitMs?: number }
+  const prefix = 'prefix' in request || 'prefixBase64' in request ? bytes(request, 'prefix') : ''
   const watch = client.watch(
-    'prefix' in request || 'prefixBase64' in request ? bytes(request, 'prefix') : '',
+    prefix,
     from === undefined ? {} : { fromSeq: from as number | Record<string, number> },
   )
-  const enough = setTimeout(() => watch.close(), Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
+  let enough: NodeJS.Timeout | undefined
+  const waited = new Promise((resolve) => {
+    enough = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
+  })
+  // A gateway that is cut off must not say that nothing has changed. A scan asks every chain, or fails.
+  const reached = waited.then(() => client.scan({ prefix, pageSize: 1 }).next())
   try {
-    await watch.ready()
-    const page = await watch.nextPage()
+    const next = watch.ready().then(() => watch.nextPage())
+    await Promise.race([next, reached])
+    watch.close()
+    const page = await next
     return { changes: page.map((change) => changeJson(change)), positions: watch.positions }
   } finally {
     clearTimeout(enough)

@@ -5,7 +5,7 @@
 
 import { ownerOf, type Principal } from '../../../protocol/access.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
-import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
+import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { HeldBytes } from '../../../transport/held-bytes.ts'
@@ -242,16 +242,6 @@ export class Door implements ConnectionDoor {
         const result = held.values(answer)
         // By then the connection has taken it, and counts what its client does not read.
         this.ports.nextIteration(() => held.end())
-        if (result.type !== 'failure') return resolve(result)
-        reject(new ReplyError(failureText(result, keysOfCommand(command)[0] ?? null, this.topology)))
-      })
-    })
-  }
-
-  write(chain: ChainId, command: WriteCommand): Promise<WriteResult> {
-    this.store.startTurn()
-    return new Promise((resolve, reject) => {
-      this.store.write(chain, command, (result) => {
         if (result.type !== 'failure') return resolve(result)
         reject(new ReplyError(failureText(result, keysOfCommand(command)[0] ?? null, this.topology)))
       })

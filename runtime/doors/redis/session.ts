@@ -1,7 +1,7 @@
 /** The parts of their connection and of the door that commands may read and change. */
 
 import type { Principal } from '../../../protocol/access.ts'
-import type { ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
+import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
 import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
 import type { ProgramEffects, Watched } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
@@ -119,8 +119,6 @@ export interface DoorServices {
   routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
   /** Reads from a chain. @throws {ReplyError} the store has failed. */
   read(chain: ChainId, command: ReadCommand): Promise<ReadResult>
-  /** Writes to a chain. @throws {ReplyError} the store has failed. */
-  write(chain: ChainId, command: WriteCommand): Promise<WriteResult>
 }
 
 /** Whether clients see this server as a replica. */

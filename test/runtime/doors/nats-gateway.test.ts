@@ -1,6 +1,6 @@
 /** The gateway as a plain NATS client sees it: a real broker, and servers that only pretend. */
 import { connect, type Msg, type NatsConnection, RequestStrategy } from 'nats'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../../client/client.ts'
 import { connectOver } from '../../../client/connect.ts'
 import { type NatsGateway, openNatsGateway } from '../../../runtime/doors/nats/gateway.ts'
@@ -9,6 +9,7 @@ import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
 
 let broker: NatsServer
+let cluster: FakeCluster
 let client: Client
 let gateway: NatsGateway
 let plain: NatsConnection
@@ -17,7 +18,7 @@ const said: string[] = []
 beforeAll(async () => {
   broker = await startNatsServer()
   const network = createMemoryNetwork()
-  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+  cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   await cluster.listen('n1', (events) => network.open('n1', events))
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
   client = await connectOver(options, (events) => network.open('client-1', events))
@@ -145,6 +146,28 @@ test('after a restart of the broker it serves again', async () => {
   await broker.restart()
   await expect.poll(() => ask('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
   expect(said).toContain('connected to a broker again')
+})
+
+test('a gateway that reaches no server does not answer that nothing has changed', async () => {
+  cluster.intercept = () => 'drop'
+  onTestFinished(() => {
+    cluster.intercept = () => null
+  })
+  expect(await ask('changes', { prefix: 'quiet', waitMs: 0 }, 20_000)).toMatchObject({
+    error: { code: 'TIMEOUT' },
+  })
+})
+
+test('subscribers of the feed are told of a gap', async () => {
+  const gaps = plain.subscribe('catenary.main.feed.gap', { max: 1 })
+  await plain.flush()
+  const failure = { type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' } as const
+  cluster.intercept = (_, message) =>
+    message.type === 'changes' && message.command.after !== null && gaps.getReceived() === 0
+      ? { type: 'failed', call: message.call, failure, map: null }
+      : null
+  for await (const message of gaps)
+    expect(jsonOf(message)).toEqual({ gap: true, positions: { c0: expect.any(Number) } })
 })
 
 test('however many wait for changes, others are answered', async () => {
