@@ -13,22 +13,33 @@ export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null 
 type PageOptions = Parameters<typeof scanBounded>[1]
 type Page = ReturnType<typeof scanBounded>
 
+/** Keys of other chains that one page of a client's scan passes at most. A move may have copied millions. */
+export const SKIPPED_MAX = 2048
+/** Keys that are read at a time among those of other chains. */
+const SKIPPED_AT_ONCE = 512
+
 /**
  * Returns a page of keys as clients see them.
  *
  * @param options.isOwn - tells the keys of this chain from those of moves. Default: all are its own.
+ * @param options.skippedMax - after so many of those, the page ends empty at `skippedTo`. Default: never.
  */
 export function pageOf(
   store: CleanStore,
-  { isOwn = null, ...options }: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null },
-): Page {
-  let page = pageWithoutParts(store, options)
+  options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
+): Page & { readonly skippedTo?: Key } {
+  const { isOwn = null, skippedMax = Number.POSITIVE_INFINITY, ...range } = options
+  let page = pageWithoutParts(store, range)
   if (isOwn === null) return page
-  for (;;) {
-    const items = page.items.filter(({ key }) => isOwn(key))
+  for (let skipped = 0; ; ) {
+    const own = page.items.filter(({ key }) => isOwn(key))
     const last = page.items.at(-1)
-    if (items.length > 0 || !page.more || last === undefined) return { items, more: page.more }
-    page = pageWithoutParts(store, { ...options, after: last.key })
+    if (own.length > 0 || !page.more || last === undefined)
+      return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
+    // A page that has ended early, for its bytes, counts as a full one.
+    skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
+    if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
+    page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
   }
 }
 
@@ -50,9 +61,10 @@ function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
  */
 export function newestPage(
   replica: Replica,
-  { prefix, after, limit }: { readonly prefix: Key; readonly after: Key | null; readonly limit: number },
+  options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
   dirtyOf: (key: Key) => DirtyVersion | null,
-): { readonly items: readonly StoredItem[]; readonly more: boolean; readonly committed: boolean } {
+): ReturnType<typeof pageOf> & { readonly committed: boolean } {
+  const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
   const found = new Map<Key, Versioned | null>()
   const isOwn = ownKeys(replica)
   for (const key of dirtyKeysNear(replica.log, prefix)) {
@@ -69,14 +81,16 @@ export function newestPage(
   // One pass is enough unless dirty tombstones hide all that was read: an empty page has no last key to go on
   // from.
   for (let from = after; more && present.length === 0; ) {
-    const clean = pageOf(replica.store, { prefix, after: from, limit: limit + hiddenMax, bytesMax, isOwn })
+    const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
+    const clean = pageOf(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.
-    const end = more ? (clean.items.at(-1)?.key ?? null) : null
+    const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
     for (const item of clean.items) if (!found.has(item.key)) found.set(item.key, item)
     present = [...found]
       .flatMap(([key, item]) => (item === null || (end !== null && key > end) ? [] : [{ ...item, key }]))
       .sort((a, b) => (a.key < b.key ? -1 : 1))
+    if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
     from = end
   }
   const items = present.slice(0, Math.min(limit, countWithin(present, bytesMax)))

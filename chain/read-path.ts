@@ -17,7 +17,7 @@ import { learnCommit, recommit } from './commit.ts'
 import { delegate } from './delegations.ts'
 import type { ClearedRead, Holder, Outbox } from './events.ts'
 import { awaitsVerdict, expiringOf, pageUpToExpired } from './expiry-reads.ts'
-import { pageOf } from './newest-page.ts'
+import { pageOf, SKIPPED_MAX } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
 import { type Answerable, areToCome, ownKeyCount, ownKeys, versionToRead } from './slot-owner.ts'
@@ -85,6 +85,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     limit,
     bytesMax: replica.limits.pageBytesMax,
     isOwn: ownKeys(replica),
+    skippedMax: SKIPPED_MAX,
   })
   const { items, more } = pageUpToExpired(replica, read, page)
   if (awaitsVerdict(replica, read, items)) return
@@ -96,6 +97,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
     more,
     committed: true,
     at,
+    ...(page.skippedTo !== undefined && { skippedTo: page.skippedTo }),
     ...(keyCount !== null && { keyCount }),
   })
 }

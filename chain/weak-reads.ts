@@ -8,7 +8,7 @@ import { asMillis, type Key, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import type { Outbox } from './events.ts'
 import type { DirtyVersion } from './log.ts'
-import { newestPage, versionedOf } from './newest-page.ts'
+import { newestPage, SKIPPED_MAX, versionedOf } from './newest-page.ts'
 import { failReads, strongRead, tooLarge, valuesOf } from './read-path.ts'
 import { refusedForSlots, touchesGiven } from './slot-owner.ts'
 import { isHead, leaseLives, type Replica, selfMember, type WaitingRead, yields } from './state.ts'
@@ -110,7 +110,8 @@ function heardWithin(replica: Replica, maxAgeMs: number): boolean {
 
 function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
   if (read.command.type !== 'scan') return
-  const { items, more, committed } = newestPage(replica, read.command, (key) =>
+  const range = { skippedMax: SKIPPED_MAX, ...read.command }
+  const { items, more, committed, skippedTo } = newestPage(replica, range, (key) =>
     visibleDirty(replica, key, read.options),
   )
   if (isTooOld(replica, read.options.consistency, items)) return readStrongly(replica, read, out)
@@ -121,6 +122,7 @@ function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
     more,
     committed,
     at: committed ? committedVersion(replica) : lastVersion(replica),
+    ...(skippedTo !== undefined && { skippedTo }),
   })
 }
 

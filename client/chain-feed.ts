@@ -7,7 +7,7 @@ import type { ChangeRecord, ChangesCommand, ChangesResult, FeedMove } from '../p
 import { StoreError } from '../protocol/errors.ts'
 import { asSeq, type ChainId, type Key, type Millis, NO_EPOCH, type Position } from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
-import type { ReadPage, ScanMap } from './scan.ts'
+import { endOfPage, type ReadPage, type ScanMap } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /** A change whose key has been read. `field`: null, or the name of a field of a hash. */
@@ -213,7 +213,7 @@ export class ChainFeed {
    */
   async #nextOfSnapshot(): Promise<void> {
     const page = await this.#ports.readPage(this.chain, this.#cursor)
-    const last = page.type === 'page' ? (page.keys.at(-1) ?? null) : null
+    const last = page.type === 'page' ? endOfPage(page) : null
     if (page.type !== 'page' || (page.more && last === null))
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
     this.#covered.push({ last: page.more ? last : null, at: page.at })

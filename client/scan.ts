@@ -20,6 +20,9 @@ const MOVE_PAUSE_MS = 20
 
 type Page = ReadResult & { type: 'page' }
 
+/** The key after which the next page begins. */
+export const endOfPage = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
+
 /**
  * The position of a scan in one chain. It reads the next page when the last item of this one has been taken.
  */
@@ -48,8 +51,8 @@ class Cursor {
 
   async fill(): Promise<void> {
     while (this.isEmpty) {
-      const page = await this.#readPage(this.#chain, this.#page?.keys.at(-1) ?? this.#from)
-      if (page.type !== 'page' || (page.keys.length === 0 && page.more)) {
+      const page = await this.#readPage(this.#chain, this.#page === null ? this.#from : endOfPage(this.#page))
+      if (page.type !== 'page' || (page.more && endOfPage(page) === null)) {
         throw new Error(`a page of a scan of ${this.#chain} does not advance it`)
       }
       this.#page = page

@@ -280,6 +280,11 @@ export type ReadResult =
        * and only if the replica knows it: it does not while it deletes what a move of slots has left.
        */
       readonly keyCount?: number
+      /**
+       * Set in an empty page after which there is more: the replica has passed many keys that belong to other
+       * chains because of a move. Pass it as `after` to go on.
+       */
+      readonly skippedTo?: Key
     }
 
 /** An error as it travels. The code decides, and the message explains. */

@@ -373,6 +373,8 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     to.flag(result.more)
     to.flag(result.keyCount !== undefined)
     if (result.keyCount !== undefined) to.count(result.keyCount)
+    to.flag(result.skippedTo !== undefined)
+    if (result.skippedTo !== undefined) to.key(result.skippedTo)
     to.list(result.keys, writeKey)
     for (const value of result.values) writePresent(to, value)
     return
@@ -460,8 +462,10 @@ function readServerMessage(reader: FieldReader): ServerMessage {
 function readPage(reader: FieldReader): ReadResult {
   const [at, committed, more] = [asSeq(reader.count()), reader.flag(), reader.flag()]
   const counted = reader.flag() ? { keyCount: reader.count() } : null
+  const skipped = reader.flag() ? { skippedTo: reader.key() } : null
   const keys = reader.list(readKey)
-  return { type: 'page', keys, values: keys.map(() => readPresent(reader)), more, committed, at, ...counted }
+  const values = keys.map(() => readPresent(reader))
+  return { type: 'page', keys, values, more, committed, at, ...counted, ...skipped }
 }
 
 function readFailure(reader: FieldReader): Failure {

@@ -1,6 +1,6 @@
 /** Commands on all keys while slots move. The server n1 is in c0, n2 is in both chains, and n3 in none. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { asKey } from '../../protocol/ids.ts'
+import { asChainId, asKey } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
 import { MovingCluster, wordsOf } from '../support/moving-cluster.ts'
@@ -168,4 +168,31 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   session.kill()
   await answered
   expect(read).toHaveBeenCalledTimes(1)
+})
+
+test('a page passes a bounded number of the keys that a move has copied, and the scan goes on behind them', async () => {
+  const wire = await cluster.connect('n2')
+  const copied = Array.from({ length: 2500 }, (_, i) => [`{a}${i}`, 'v']) // in the slot 15495
+  for (let i = 0; i < copied.length; i += 500) await wire.ask('MSET', ...copied.slice(i, i + 500).flat())
+  await wire.ask('SET', '{b}', 'v')
+  const { server } = cluster.node('n1')
+  const pageAfter = (after: string) =>
+    new Promise((resolve) =>
+      server.local.read(
+        asChainId('c0'),
+        { type: 'scan', prefix: asKey('{'), after: asKey(after), limit: 1 },
+        resolve,
+      ),
+    )
+  await cluster.move('c1', 'c0', [[15_495, 15_495]], async () => {
+    expect(await pageAfter('{')).toMatchObject({
+      keys: [],
+      more: true,
+      skippedTo: expect.stringContaining('{a}'),
+    })
+    const [, ...shown] = wordsOf(
+      await (await cluster.connect('n1', 'cluster')).ask('SCAN', '0', 'COUNT', '200'),
+    )
+    expect(shown.at(-1)).toBe('{b}')
+  })
 })

@@ -158,7 +158,13 @@ export class MovingCluster {
     this.#publish({ ...this.#config(name), members: [...members, memberOf(id, true)] })
   }
 
-  async move(from: string, to: string, slots: readonly SlotRange[]): Promise<void> {
+  /** @param whenCopied - runs before the configurations that end the move. */
+  async move(
+    from: string,
+    to: string,
+    slots: readonly SlotRange[],
+    whenCopied = async () => {},
+  ): Promise<void> {
     const number = 1 + Math.max(...[...this.#configs.values()].map(lastMoveOf))
     const moving = { number, from: asChainId(from), to: asChainId(to), slots }
     const [source, target] = [this.#config(from), this.#config(to)]
@@ -169,6 +175,7 @@ export class MovingCluster {
         const { took } = await this.#reported(chain, server, (report) => report.took?.move === number)
         givenUpTo = took?.version ?? givenUpTo
       }
+    await whenCopied()
     const moved = (other: ChainId) => ({ number, with: other })
     this.#publish(
       { ...source, slots: rangesWithout(source.slots, slots), moved: moved(target.chain), givenUpTo },

@@ -2,7 +2,7 @@
  * The keys that a connection finds at its port: all keys at a proxy, otherwise those in the slots of some
  * chains. They are read by the client library's scan, which goes on across moves of slots.
  */
-import { type Scanned, scanAll } from '../../../client/scan.ts'
+import { endOfPage, type Scanned, scanAll } from '../../../client/scan.ts'
 import { type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
@@ -128,7 +128,7 @@ export async function totalOfChains(session: RedisSession): Promise<number | nul
       if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
       throw asReplyError(door, error)
     })
-    if (page?.type !== 'page' || (door.proxies && page.keys[0]?.startsWith(NUMBERED))) return null
+    if (page?.type !== 'page' || (door.proxies && endOfPage(page)?.startsWith(NUMBERED))) return null
     return page.keyCount ?? null
   }
   return sumOf(await Promise.all(chainsOf(door, shownSlots(session)).map(countIn)))

@@ -126,14 +126,14 @@ const readResult: Arbitrary<ReadResult> = one<ReadResult>(
     .record({
       type: kind('page'),
       items: listOf(fc.tuple(key, versioned)),
-      counted: fc.option(fc.record({ keyCount: fc.nat() })),
+      optional: fc.record({ keyCount: fc.nat(), skippedTo: key }, { requiredKeys: [] }),
       more: fc.boolean(),
       committed: fc.boolean(),
       at: seq,
     })
-    .map(({ items, counted, ...page }) => ({
+    .map(({ items, optional, ...page }) => ({
       ...page,
-      ...counted,
+      ...optional,
       keys: items.map(([k]) => k),
       values: items.map(([, v]) => v),
     })),
