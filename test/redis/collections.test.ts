@@ -210,6 +210,14 @@ test('the greatest members of large sorted sets', async () => {
   expect(ours).toEqual(theirs)
 })
 
+test('ZREMRANGEBYLEX deletes nothing outside its range, also where Redis does', async () => {
+  const wire = await RedisWire.open(solo.door.port)
+  await wire.ask('ZADD', 'unequal', '1', 'm', '2', 'a', '3', 'n')
+  expect(await wire.ask('ZREMRANGEBYLEX', 'unequal', '[m', '[n')).toBe(':2\r\n')
+  expect(await wire.ask('ZRANGE', 'unequal', '0', '-1')).toBe('*1\r\n$1\r\na\r\n')
+  wire.close()
+})
+
 test('random members are drawn fairly, and different ones if several are wanted', async () => {
   const wire = await RedisWire.open(solo.door.port)
   const wordsOf = (reply: string) => Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, word = '']) => word)

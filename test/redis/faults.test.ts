@@ -68,7 +68,8 @@ test.each([
   spy().mockImplementationOnce(() => {
     throw FAULT
   })
-  expect(await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')).toBe('')
+  await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')
+  await other.untilClosed()
   expect(await wire.ask('SET', 'k', 'old')).toBe('+OK\r\n')
   expect(solo.bugs.slice(known)).toEqual([FAULT])
 })

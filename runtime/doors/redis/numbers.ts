@@ -53,6 +53,13 @@ export function toFloat(text: string): number {
   return Number(text)
 }
 
+/** Reads a score or a weight. NaN: the text is no number, or one too great or too small for 64 bits. */
+export function toScore(text: string): number {
+  const number = toFloat(text)
+  if (number === 0) return /^[^e]*[1-9]/i.test(text) ? Number.NaN : number
+  return Number.isFinite(number) || /inf/i.test(text) ? number : Number.NaN
+}
+
 /** Adds to a stored integer; null counts as 0. @throws {ReplyError} it is none, or the sum overflows. */
 export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NOT_INTEGER): bigint {
   const number = stored === null ? 0n : toInt64(textOf(stored))

@@ -49,7 +49,8 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
   const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
   const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
   const place = (at: number) => Math.max(0, at < 0 ? size + at : at)
-  if (start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
+  // Only BITCOUNT compares them before they are cut to the value.
+  if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
   return { first: place(start) * bits, last: (Math.min(place(end), size - 1) + 1) * bits - 1 }
 }
 

@@ -47,6 +47,7 @@ const increment: Run = (space, args, reply) => {
 const incrementFloat: Run = (space, args, reply) => {
   const by = args.text(3)
   if (Number.isNaN(toFloat(by))) throw new ReplyError(NOT_FLOAT)
+  if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
   const hash = opened(space, args)
   const sum = addToDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
   hash.set(args.text(2), latin1(sum))

@@ -142,6 +142,7 @@ const memory: Run = (space, args, reply) => {
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
   if (args.count < 3) throw new ReplyError(wrongArity('memory|usage'))
   if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES')) syntaxError()
+  if (args.count === 5 && integer(args, 4) < 0) syntaxError()
   const found = space.item(keyAt(args, 2))
   if (found === null) return reply.null()
   reply.integer(OVERHEAD_BYTES + args.length(2) + found.value.length)

@@ -75,9 +75,9 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
 }
 
 const run: Run = (space, args, reply) => {
-  const options = readOptions(args)
   const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(keyAt(args, i))?.value ?? EMPTY)
   if (isRoot(a) || isRoot(b)) throw new ReplyError('ERR The specified keys must contain string values')
+  const options = readOptions(args)
   const cells = table(a, b)
   space.spend((a.length * b.length) / CELLS_PER_LOOKUP)
   const length = cells[cells.length - 1] as number

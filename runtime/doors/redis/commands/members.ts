@@ -61,15 +61,15 @@ const REPEATED_MAX = 10_000
 export const pick =
   ({ type, option, show }: Look): Run =>
   (space, args, reply) => {
-    const collection = collectionAt(space, keyAt(args, 1), type)
     const draw = (count: number, repeats = false) =>
-      collection?.draw(count, () => space.random(), repeats) ?? []
+      collectionAt(space, keyAt(args, 1), type)?.draw(count, () => space.random(), repeats) ?? []
     if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
     if (option === undefined && args.count > 3) syntaxError()
     const count = integer(args, 2)
     const withValues = args.count > 3
     if (args.count > 4 || (withValues && args.upper(3) !== option)) syntaxError()
-    if (count < -REPEATED_MAX) throw new ReplyError('ERR value is out of range')
+    if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
+      throw new ReplyError('ERR value is out of range')
     const picked = draw(Math.abs(count), count < 0)
     // A member that is drawn again and again was read only once.
     if (count < 0)
@@ -93,8 +93,10 @@ export const scan =
   (space, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
+    const collection = collectionAt(space, keyAt(args, 1), type)
     let [pattern, count]: [string | null, number] = [null, COUNT]
-    for (let i = 3; i < args.count; i += 2) {
+    // Redis reads the options only if the key exists.
+    for (let i = 3; i < args.count && collection !== null; i += 2) {
       const option = args.upper(i)
       if (i + 1 >= args.count) syntaxError()
       if (option === 'MATCH') pattern = patternAt(args, i + 1)
@@ -102,7 +104,6 @@ export const scan =
       else syntaxError()
     }
     if (count < 1) syntaxError()
-    const collection = collectionAt(space, keyAt(args, 1), type)
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
     for (const { name, value, place } of collection?.members(Number(cursor)) ?? []) {

@@ -2,7 +2,7 @@
 import type { Key } from '../../../../protocol/ids.ts'
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
-import { integer, toFloat } from '../numbers.ts'
+import { integer, toScore } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { type Scored, scoreOf } from '../sorted-set.ts'
@@ -83,7 +83,7 @@ function optionsIn(args: Args, at: number, count: number, allowed: readonly Allo
     const left = args.count - i - 1
     if (option === 'WITHSCORES') withScores = true
     else if (option === 'WEIGHTS' && left >= count) {
-      weights = Array.from({ length: count }, (_, at) => toFloat(args.text(i + 1 + at)))
+      weights = Array.from({ length: count }, (_, at) => toScore(args.text(i + 1 + at)))
       if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
       i += count
     } else if (option === 'AGGREGATE' && left >= 1) aggregate = AGGREGATES[args.upper(++i)] ?? syntaxError()

@@ -28,6 +28,8 @@ const TIMES: Readonly<Record<string, TimeUnit>> = {
   PXAT: { unitMs: 1, relative: false },
 }
 
+export const isTimeOption = (option: string): boolean => option in TIMES
+
 /** @throws {ReplyError} an option is unknown, or excluded by another one. */
 export function readSetOptions(args: Args, first: number, wallMs: number, name = 'set'): SetOptions {
   if (args.count <= first) return PLAIN
@@ -40,8 +42,7 @@ export function readSetOptions(args: Args, first: number, wallMs: number, name =
     if (time !== undefined && expiry === null && i + 1 < args.count) {
       i++
       expiry = positiveExpiry(args, i, time, { wallMs, name })
-    } else if (name !== 'set') syntaxError()
-    else if ((option === 'NX' || option === 'XX') && condition === null)
+    } else if ((option === 'NX' || option === 'XX') && condition === null)
       condition = { type: option === 'NX' ? 'absent' : 'present' }
     else if (option === 'KEEPTTL' && expiry === null) expiry = KEEP
     else if (option === 'GET') get = true

@@ -2,7 +2,7 @@
 import type { Key } from '../../../../protocol/ids.ts'
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { latin1, printNumber, toFloat } from '../numbers.ts'
+import { latin1, printNumber, toScore } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
@@ -50,8 +50,8 @@ function additionIn(args: Args, given: readonly Option[]): Addition {
 }
 
 function scoreIn(text: string): number {
-  const score = toFloat(text)
-  if (Number.isNaN(score) || (!Number.isFinite(score) && !/inf/i.test(text))) throw new ReplyError(NOT_FLOAT)
+  const score = toScore(text)
+  if (Number.isNaN(score)) throw new ReplyError(NOT_FLOAT)
   return score
 }
 

@@ -6,11 +6,11 @@ import type { Key } from '../../../../protocol/ids.ts'
 import { VALUE_BYTES_MAX } from '../../../../protocol/limits.ts'
 import { ALL_KEYS, type Command, keyAt, ONE_KEY, PAIRS, type Run } from '../command.ts'
 import { integer } from '../numbers.ts'
-import { ReplyError, TOO_LONG, wrongArity } from '../reply-error.ts'
+import { ReplyError, syntaxError, TOO_LONG, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { KEEP, NEVER, type Space } from '../space.ts'
-import { positiveExpiry, readSetOptions } from './set-options.ts'
+import { isTimeOption, positiveExpiry, readSetOptions } from './set-options.ts'
 
 const STRING = { group: 'string', keys: ONE_KEY } as const
 const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
@@ -113,11 +113,13 @@ const setRange: Run = (space, args, reply) => {
 const getWithExpiry: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
-  let expiry: Expiry | null = null
-  if (option === 'PERSIST' && args.count === 3) expiry = NEVER
-  else if (option !== '') expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
+  const persists = option === 'PERSIST' && args.count === 3
+  const hasTime = args.count === 4 && isTimeOption(option)
+  if (args.count > 2 && !persists && !hasTime) syntaxError()
   const old = space.get(key)
   if (old === null) return reply.null()
+  let expiry: Expiry | null = persists ? NEVER : null
+  if (hasTime) expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
   reply.bulk(old.value)
   const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
   if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)

@@ -25,6 +25,7 @@ export function openBase(lua: Machine): void {
 export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Record<string, Library>> {
   const own = (name: string) => original(lua, '_G', name)
   const table = (name: string) => original(lua, 'table', name)
+  const math = (name: string) => original(lua, 'math', name)
   const insert = table('insert')
   const insertAt = withInts(lua, insert, 2)
   return {
@@ -34,6 +35,7 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
       rawget: sealed.reader(own('rawget')),
       next: sealed.reader(own('next')),
       pairs: pairs(lua, sealed),
+      ipairs: indexedPairs(lua),
       getmetatable: getMetatable(lua, sealed, own('getmetatable')),
       pcall: (thread) => protectedCall(lua, thread),
       load: (thread) => load(lua, thread),
@@ -49,7 +51,7 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
       remove: withInts(lua, table('remove'), 2),
       concat: withInts(lua, table('concat'), 3, 4),
     },
-    math: { ldexp: withInts(lua, original(lua, 'math', 'ldexp'), 2) },
+    math: { ldexp: withInts(lua, math('ldexp'), 2), frexp: fractionAndExponent(lua, math('frexp')) },
   }
 }
 
@@ -70,6 +72,36 @@ function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
     return 3
   }
 }
+
+/** Makes `ipairs`. The function that it returns takes an integer, which a script can choose. */
+function indexedPairs(lua: Machine): LuaFunction {
+  const { api, main } = lua
+  lua.pushText(main, 'ipairs')
+  api.lua_rawget(main, GLOBALS)
+  api.lua_createtable(main, 0, 0)
+  api.lua_call(main, 1, 1)
+  api.lua_pushcclosure(main, lua.addFunctions([withInts(lua, lua.functionAt(main, -1), 2)]), 0)
+  const next = api.luaL_ref(main, REGISTRY)
+  api.lua_settop(main, -2)
+  return (thread) => {
+    api.luaL_checktype(thread, 1, TYPE.table)
+    api.lua_rawgeti(thread, REGISTRY, next)
+    api.lua_pushvalue(thread, 1)
+    api.lua_pushnumber(thread, 0)
+    return 3
+  }
+}
+
+/** Makes `math.frexp`. For infinity and NaN, this Lua would return what an earlier call left in memory. */
+const fractionAndExponent =
+  ({ api }: Machine, ofLua: LuaFunction): LuaFunction =>
+  (thread) => {
+    const results = ofLua(thread)
+    if (Number.isFinite(api.lua_tonumber(thread, -2))) return results
+    api.lua_pushnumber(thread, 0)
+    api.lua_replace(thread, -2)
+    return results
+  }
 
 /** Libraries show no metatable. That of all strings is shown as a copy, which nobody else has. */
 function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): LuaFunction {

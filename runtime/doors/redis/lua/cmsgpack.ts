@@ -1,5 +1,5 @@
 /** The library `cmsgpack`: values of Lua as MessagePack, and back. */
-import { intArgument } from './integers.ts'
+import { longArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 
@@ -11,10 +11,10 @@ export const messagePackLibrary = (lua: Machine): Library => ({
   _VERSION: 'lua-cmsgpack 0.4.0',
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread, 0, 0),
-  unpack_one: (thread) => unpack(lua, thread, 1, intArgument(lua, thread, 2, 0)),
+  unpack_one: (thread) => unpack(lua, thread, 1, longArgument(lua, thread, 2, 0)),
   unpack_limit: (thread) => {
-    const limit = intArgument(lua, thread, 2)
-    return unpack(lua, thread, limit, intArgument(lua, thread, 3, 0))
+    const limit = longArgument(lua, thread, 2)
+    return unpack(lua, thread, limit, longArgument(lua, thread, 3, 0))
   },
 })
 
@@ -141,10 +141,11 @@ function unpack(lua: Machine, thread: number, limit: number, offset: number): nu
   const { api } = lua
   const start = lua.argument(thread, 1)
   const length = lua.stringLength
-  // Redis names the length where it means the limit.
+  // Redis names the length where it means the limit, and prints 32 bits of the offset.
   if (offset < 0 || limit < 0)
-    return lua.fail(thread, `Invalid request to unpack with offset of ${offset} and limit of ${length}.`)
-  if (offset > length) return lua.fail(thread, `Start offset ${offset} greater than input length ${length}.`)
+    return lua.fail(thread, `Invalid request to unpack with offset of ${offset | 0} and limit of ${length}.`)
+  if (offset > length)
+    return lua.fail(thread, `Start offset ${offset | 0} greater than input length ${length}.`)
   api.lua_settop(thread, 1)
   const readsAll = limit === 0 && offset === 0
   const unpacker = new Unpacker(lua, thread, start + offset, start + length)

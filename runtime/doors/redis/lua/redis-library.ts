@@ -196,7 +196,8 @@ export class RedisLibrary {
   #sha1(thread: number): number {
     const lua = this.#lua
     if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
-    const at = lua.argument(thread, 1)
+    // What is no string counts as the empty one.
+    const at = lua.string(thread, 1)
     lua.checkSize(lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
     return 1

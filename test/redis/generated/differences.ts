@@ -1,0 +1,37 @@
+/** Everything in which the generated requests may be answered otherwise than by Redis. */
+
+/** The commands that get no generated requests, with the reason. */
+export const NOT_GENERATED: Readonly<Record<string, string>> = {
+  'the comparison itself sends them': 'flushall multi exec hello',
+  'they change the mode of the connection': `auth quit reset select readonly readwrite asking subscribe psubscribe
+    ssubscribe unsubscribe punsubscribe sunsubscribe`,
+  'they describe the server, or draw from all its keys': `info time lastsave role lolwut config latency slowlog
+    module debug acl cluster command randomkey flushdb`,
+  'they are refused': 'blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop function fcall fcall_ro',
+}
+
+/** One request with its two replies. */
+export interface Answered {
+  /** The command, also if a script has called it. */
+  readonly request: readonly string[]
+  readonly ours: string
+  readonly theirs: string
+}
+
+/** The differences by a phrase of their entry in docs/REDIS.md. */
+export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolean>> = {
+  '`INCRBYFLOAT` and `HINCRBYFLOAT` calculate': ({ request, ours, theirs }) => {
+    if (!request[0]?.endsWith('INCRBYFLOAT')) return false
+    const [our, their, by] = [numberIn(ours), numberIn(theirs), Number(request.at(-1))]
+    if (!Number.isFinite(their)) return ours.includes('NaN or Infinity') && theirs.startsWith('$')
+    return Math.abs(our - their) <= 1e-15 * Math.max(Math.abs(their), Math.abs(by), 0.01)
+  },
+  'An expiry later than 2^53 - 1 ms': ({ request: [name = ''], theirs }) =>
+    /^P?(TTL|EXPIRETIME)$/.test(name) && numberIn(theirs) > (name.startsWith('P') ? 9e15 : 9e12),
+  '`tonumber("0x")` is 0': ({ request }) => request[1]?.includes('tonumber("0x"') === true,
+  'A score of `-0` is stored as `0`': ({ ours, theirs }) =>
+    ours === theirs.split('$2\r\n-0\r').join('$1\r\n0\r').replaceAll(',-0\r', ',0\r'),
+}
+
+/** Reads a reply that is an integer, or a string with a number. */
+const numberIn = (reply: string): number => Number(reply.trimEnd().split('\n').at(-1)?.replace(':', ''))

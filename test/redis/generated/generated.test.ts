@@ -1,0 +1,141 @@
+/**
+ * Generated commands and scripts get the same replies here and from redis-server, and leave the same keys.
+ * `ROUNDS=20000 SEED=1000 npx vitest run test/redis/generated` makes a long run.
+ */
+import { readFileSync } from 'node:fs'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { COMMANDS } from '../../../runtime/doors/redis/registry.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import {
+  encodeRequest,
+  type RealRedis,
+  RedisWire,
+  replyEnd,
+  startRealRedis,
+} from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+import { type Answered, DIFFERENCES, NOT_GENERATED } from './differences.ts'
+import { firstRequests, GENERATED, KEYS, randomRequest } from './forms.ts'
+import { asScript, randomScript } from './scripts.ts'
+
+const ROUNDS = Number(process.env['ROUNDS'] ?? 100)
+const FIRST_SEED = Number(process.env['SEED'] ?? 1)
+const STEPS_PER_ROUND = 40
+
+let real: RealRedis
+let solo: SoloServer
+
+beforeAll(async () => {
+  real = await startRealRedis({ cluster: false })
+  solo = await startSoloServer({ proxies: true })
+})
+
+afterAll(async () => {
+  await real?.stop()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+/** Requests that are sent together, and the commands that the last reply answers. */
+interface Step {
+  readonly sent: readonly (readonly string[])[]
+  readonly commands: readonly (readonly string[])[]
+}
+
+const plain = (request: readonly string[]): Step => ({ sent: [request], commands: [request] })
+
+function randomStep(rng: Rng): Step {
+  const kind = rng.below(10)
+  if (kind < 5) return plain(randomRequest(rng, false))
+  if (kind < 8) return plain(randomScript(rng))
+  const commands = Array.from({ length: kind === 8 ? 1 : rng.between(2, 5) }, () => randomRequest(rng, true))
+  if (kind === 8) return { sent: commands.map((command) => asScript(rng, command)), commands }
+  return { sent: [['UNWATCH'], ['MULTI'], ...commands, ['EXEC']], commands }
+}
+
+/** Reads all that is stored. The commands of other types than the key's get errors. */
+const FINAL_STATE = [
+  ['KEYS', '*'],
+  ...KEYS.flatMap((key) => [
+    ...['GET', 'HGETALL', 'SMEMBERS', 'PEXPIRETIME'].map((name) => [name, key]),
+    ['LRANGE', key, '0', '-1'],
+    ['ZRANGE', key, '0', '-1', 'WITHSCORES'],
+  ]),
+].map(plain)
+
+/** Sends all steps as one pipeline. @returns one reply for each of their commands. */
+async function repliesOf(wire: RedisWire, steps: readonly Step[]): Promise<string[]> {
+  wire.send(Buffer.concat(steps.flatMap(({ sent }) => sent.map(encodeRequest))))
+  const replies: string[] = []
+  for (const { sent, commands } of steps) {
+    let reply = ''
+    for (const _ of sent) reply = await wire.reply()
+    const isList = sent.length > 1 && reply.startsWith('*')
+    replies.push(...(isList ? elementsOf(reply) : commands.map(() => reply)))
+  }
+  return replies
+}
+
+function elementsOf(reply: string): string[] {
+  const elements: string[] = []
+  for (let at = reply.indexOf('\r\n') + 2; at < reply.length; at = replyEnd(reply, at))
+    elements.push(reply.slice(at, replyEnd(reply, at)))
+  return elements
+}
+
+/** These commands show members in any order. */
+const UNORDERED = /^(KEYS|HGETALL|HKEYS|HVALS|.?SCAN|SMEMBERS|SPOP|.RAND.*|SINTER|SUNION|SDIFF)$/
+/** These show times, which depend on the moment at which each server got a request. */
+const TIMED = /^P?(TTL|EXPIRETIME)$/
+const SLACK_MS = 100_000
+
+function areSame({ request: [name = ''], ours, theirs }: Answered): boolean {
+  const sorted = (reply: string) => reply.split('\r\n').sort().join()
+  if (UNORDERED.test(name)) return sorted(ours) === sorted(theirs)
+  const [our = 0, their = 0] = [ours, theirs].map((reply) => Number(reply.slice(1)))
+  if (TIMED.test(name) && our > 0 && their > 0)
+    return Math.abs(our - their) <= (name.startsWith('P') ? SLACK_MS : SLACK_MS / 1000)
+  return ours === theirs
+}
+
+/** Runs one round. After a difference the two states may differ, so only the first one counts. */
+async function firstDifference(wires: readonly RedisWire[], seed: number): Promise<Answered | null> {
+  const rng = new Rng(seed)
+  await Promise.all(wires.map((wire) => wire.ask('HELLO', seed % 2 === 0 ? '2' : '3')))
+  const steps = [
+    ...[['FLUSHALL'], ['CLIENT', 'SETNAME', ''], ...firstRequests(rng)].map(plain),
+    ...Array.from({ length: STEPS_PER_ROUND }, () => randomStep(rng)),
+    ...FINAL_STATE,
+  ]
+  const [ours = [], theirs = []] = await Promise.all(wires.map((wire) => repliesOf(wire, steps)))
+  const all = steps
+    .flatMap(({ commands }) => commands)
+    .map((request, i) => ({ request, ours: ours[i] ?? '', theirs: theirs[i] ?? '' }))
+  return all.find((answered) => !areSame(answered)) ?? null
+}
+
+test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS }, async () => {
+  const wires = await Promise.all([solo.door.port, real.port].map((port) => RedisWire.open(port)))
+  const unknown: string[] = []
+  let known = 0
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS && !wires.some(({ closed }) => closed); seed++) {
+    const found = await firstDifference(wires, seed)
+    if (found === null) continue
+    const request = found.request.map((word) => word.replace(/^.*\nreturn/s, 'return'))
+    if (Object.values(DIFFERENCES).some((explains) => explains(found))) known++
+    else unknown.push(`seed ${seed}: ${JSON.stringify([request.join(' '), found.ours, found.theirs])}`)
+  }
+  for (const wire of wires) wire.close()
+  expect(unknown.join('\n')).toBe('')
+  expect(known).toBeLessThanOrEqual(5 + ROUNDS / 3)
+})
+
+test('each command is generated, or has a reason why not', () => {
+  const others = Object.values(NOT_GENERATED).flatMap((names) => names.split(/\s+/))
+  expect([...GENERATED, ...others].sort()).toEqual([...COMMANDS.keys()].sort())
+})
+
+test('each difference is documented', () => {
+  const page = readFileSync(new URL('../../../docs/REDIS.md', import.meta.url), 'utf8').replace(/\s+/g, ' ')
+  expect(Object.keys(DIFFERENCES).filter((phrase) => !page.includes(phrase))).toEqual([])
+})
