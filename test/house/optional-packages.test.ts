@@ -1,0 +1,24 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { loadPackage, missingPackage } from '../../runtime/processes/optional-package.ts'
+
+const ROOT = join(import.meta.dirname, '..', '..')
+
+test('ioredis is not installed with the program, and no command needs it in order to start', () => {
+  const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  expect(dependencies).not.toHaveProperty('ioredis')
+  const sources = ['cli', 'compare', 'runtime', 'sim'].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .map((name) => join(folder, name)),
+  )
+  const importsIt = (path: string) =>
+    /^import (?!type ).* from 'ioredis'/m.test(readFileSync(join(ROOT, path), 'utf8'))
+  expect(sources.filter(importsIt)).toEqual([])
+})
+
+test('a package that is missing is named with the command that installs it', async () => {
+  expect(missingPackage('ioredis')).toBeNull()
+  await expect(loadPackage('not-there')).rejects.toThrow('npm install --no-save not-there')
+})
