@@ -39,8 +39,10 @@ APPS=(
   module:django_redis:python3-django-redis
   module:limits:python3-limits
   module:dogpile.cache:python3-dogpile.cache
+  module:cacheops:python3-django-cacheops
   command:php:php-cli
   file:/usr/share/doc/php-redis:php-redis
+  file:/usr/share/php/Symfony/Component/Cache/autoload.php:php-symfony-cache
 )
 
 usage() {
@@ -66,7 +68,8 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
   --long      only what `npm run test:long` alone needs: PostgreSQL and Patroni (postgresql, patroni), Apache Curator and
               a Java compiler (libcurator-recipes-java, default-jdk-headless), promtool (prometheus), Go for the
               labs (golang-go), and containers (podman, podman-compose, runc, iptables, netavark, aardvark-dns, debootstrap)
-  --apps      only what `npm run test:apps` alone needs: PHP with its Redis extension, django-redis, limits and dogpile.cache
+  --apps      only what `npm run test:apps` alone needs: PHP with its Redis extension and Symfony's cache, django-redis,
+              django-cacheops, limits and dogpile.cache
   --dry-run   say what would be installed, and stop
   --help      show this
 HELP

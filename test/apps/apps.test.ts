@@ -58,7 +58,9 @@ test.each([
   ['node', 'locks.mjs'],
   ['node', 'caches.mjs'],
   ['/usr/bin/python3', 'python_apps.py'],
+  ['/usr/bin/python3', 'django_cacheops.py'],
   ['php', 'sessions.php'],
+  ['php', 'symfony.php'],
 ])(
   '%s %s: the same as with Redis, although the head is killed',
   async (program, file) => {
