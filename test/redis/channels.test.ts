@@ -128,7 +128,7 @@ describe('messages of scripts', () => {
     const [listener, speaker, other] = await Promise.all([open(), open(), open()])
     await listener.ask('SUBSCRIBE', 'told')
     const endless = `${TELL.replace('return', '')} while true do end`
-    expect(await speaker.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/too many steps/)
+    expect(await speaker.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
     const many = "for i = 1, 20000 do redis.call('PUBLISH', 'told', i) end"
     expect(await speaker.ask('EVAL', many, '0')).toMatch(/^-ERR/)
     await speaker.ask('WATCH', 'k')

@@ -32,9 +32,9 @@ afterAll(async () => {
 
 function breakCommand(name: string, error: Error = FAULT): void {
   const command = COMMANDS.get(name) as Required<SessionCommand>
-  for (const way of (['run', 'now', 'task'] as const).filter((way) => way in command))
+  for (const way of (['run', 'serve'] as const).filter((way) => way in command))
     vi.spyOn(command, way).mockImplementation(() => {
-      if (way === 'task') return Promise.reject(error)
+      if (name === 'keys') return Promise.reject(error)
       throw error
     })
 }
@@ -47,7 +47,7 @@ test.each([
   ['a command of a script', 'strlen', [['EVAL', SCRIPT, '1', 'k']]],
   ['a command of a transaction', 'append', [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']]],
   ['a command of the listener', 'echo', [['ECHO', 'x']]],
-  ['a command that takes a while', 'watch', [['WATCH', 'k']]],
+  ['a command that takes a while', 'keys', [['KEYS', '*']]],
 ])('an exception in %s is an error for its caller, and changes nothing', async (_, name, requests) => {
   await wire.ask('SET', 'k', 'old')
   const known = solo.bugs.length

@@ -144,7 +144,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
 test('the replies that the door itself makes for a transaction have a bound', async () => {
   const long = 'v'.repeat(LIMITS.outputBytesMax)
   // COMMAND has some 20 KB, which would need thousands of requests and some seconds here.
-  vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'now').mockImplementation((_, __, reply) =>
+  vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'serve').mockImplementation((_, __, reply) =>
     reply.text(long),
   )
   try {

@@ -162,9 +162,9 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   await wire.ask('PING')
   const [session] = door.sessions
   const keys = door.commands.get('keys')
-  if (session === undefined || keys?.task === undefined) throw new Error('KEYS is no task')
+  if (session === undefined || keys?.serve === undefined) throw new Error('KEYS is not served')
   const read = vi.spyOn(door.store, 'read')
-  const answered = keys.task(session, Args.of(['KEYS', '*']))
+  const answered = keys.serve(session, Args.of(['KEYS', '*']), door.reply, true)
   session.kill()
   await answered
   expect(read).toHaveBeenCalledTimes(1)

@@ -18,8 +18,8 @@ import { commandOf } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
-import type { Answer, DoorServices, RedisSession, SessionCommand } from './session.ts'
-import { isTask, refuseWhileSubscribed } from './session.ts'
+import type { Answer, DoorServices, RedisSession, Serve, SessionCommand } from './session.ts'
+import { refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
 import type { Strangers } from './strangers.ts'
 
@@ -295,9 +295,9 @@ export class Connection extends ClientState implements RedisSession {
       refuseWhileSubscribed(this, command, args)
       if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
       const done =
-        command.now !== undefined || command.task !== undefined
-          ? this.#alone(command, args, reply)
-          : this.pipeline.add(command, args)
+        command.serve === undefined
+          ? this.pipeline.add(command, args)
+          : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
       return this.#taken(command.name === 'client')
@@ -326,7 +326,8 @@ export class Connection extends ClientState implements RedisSession {
 
   /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
   #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
-    if (isTask(command, this.door)) throw new ReplyError('ERR Command not allowed inside a transaction')
+    if (command.isQueued?.(this.door) === false)
+      throw new ReplyError('ERR Command not allowed inside a transaction')
     const keys = keysOf(command, args)
     if (keys.length > 0) this.door.routeFor(this, command, keys)
     this.multi.queue({ command, args: args.keep() })
@@ -334,25 +335,18 @@ export class Connection extends ClientState implements RedisSession {
     return true
   }
 
-  #alone(command: SessionCommand, args: Args, reply: ReplyWriter): boolean {
+  /** Carries out a command on the connection or the server, once those before it have been answered. */
+  #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
     if (!this.#isIdle) return false
-    if (isTask(command, this.door)) {
-      this.#start(command.task(this, args.keep()))
-      return true
-    }
     // Whoever wants no replies still hears messages, and that it is subscribed is one.
-    if (this.#isSilent && command.name.endsWith('subscribe')) {
-      this.say((message) => command.now?.(this, args, message))
-      return true
-    }
-    const later = command.later?.(this, args.keep()) ?? null
-    if (later !== null) {
-      this.#start(later)
+    if (this.#isSilent && name.endsWith('subscribe')) {
+      this.say((message) => serve(this, args, message, false))
       return true
     }
     const begun = reply.length
     try {
-      command.now?.(this, args, reply)
+      const task = serve(this, args.keep(), reply, true)
+      if (task instanceof Promise) this.#start(task)
     } catch (error) {
       reply.rewind(begun)
       throw this.door.host.errorFor(error)

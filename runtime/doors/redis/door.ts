@@ -4,9 +4,7 @@
  */
 
 import { ownerOf, type Principal } from '../../../protocol/access.ts'
-import { keysOfCommand } from '../../../protocol/command-keys.ts'
-import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { Key } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { HeldBytes } from '../../../transport/held-bytes.ts'
 import { UserShares } from '../../../transport/user-shares.ts'
@@ -16,7 +14,6 @@ import { Channels } from './channels.ts'
 import { type Command, isWrite } from './command.ts'
 import { Connection, type ConnectionDoor } from './connection.ts'
 import { Cursors } from './cursors.ts'
-import { failureText } from './failures.ts'
 import { HeldReplies } from './held-replies.ts'
 import { KeyspaceEvents } from './keyspace-events.ts'
 import { mayStaySubscribed, refusalOf } from './permissions.ts'
@@ -232,20 +229,6 @@ export class Door implements ConnectionDoor {
       reply.rewind(begun)
       this.refuse(reply, this.host.errorFor(error).message)
     }
-  }
-
-  read(chain: ChainId, command: ReadCommand): Promise<ReadResult> {
-    this.store.startTurn()
-    return new Promise((resolve, reject) => {
-      this.store.read(chain, command, (answer) => {
-        const held = this.heldReplies.begin()
-        const result = held.values(answer)
-        // By then the connection has taken it, and counts what its client does not read.
-        this.ports.nextIteration(() => held.end())
-        if (result.type !== 'failure') return resolve(result)
-        reject(new ReplyError(failureText(result, keysOfCommand(command)[0] ?? null, this.topology)))
-      })
-    })
   }
 
   async close(): Promise<void> {

@@ -37,7 +37,9 @@ export class MultiState<Known extends Command> {
     this.calls.push(call)
   }
 
+  /** A key that is watched already keeps its first version. */
   watch(key: Key, version: Seq | null): void {
+    if (this.watched.has(key)) return
     this.watched.set(key, version)
     this.watchedBytes += countedKeyBytes([key])
   }

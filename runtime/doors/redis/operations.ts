@@ -109,7 +109,6 @@ export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key
 export function outcomeOf(
   command: ReadCommand | WriteCommand,
   result: ReadResult | WriteResult | Failure,
-  { door }: RedisSession,
 ): Outcome {
   if (result.type === 'failure') return result
   if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
@@ -117,12 +116,7 @@ export function outcomeOf(
   if (command.type === 'put')
     return { type: 'done', at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
   if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
-  const show = (index: number, reply: ReplyWriter) => {
-    const found = result.values[index] ?? null
-    if (found === null) door.statistics.misses++
-    else door.statistics.hits++
-    showValue(plain(found), reply)
-  }
+  const show = (index: number, reply: ReplyWriter) => showValue(plain(result.values[index] ?? null), reply)
   return { type: 'done', at, messages: NONE, read: command.keys, changed: NONE, show }
 }
 

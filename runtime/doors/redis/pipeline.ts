@@ -37,10 +37,13 @@ import type { WriteLane } from './store.ts'
 import type { Route } from './topology.ts'
 import { isTracked } from './tracking.ts'
 
-/** Requests that the store carries out in one piece. */
-interface Batch extends Work {
+interface GrowingWork extends Work {
   readonly requests: KeyedRequest[]
   readonly keys: Key[]
+}
+
+/** Work on its way through the pipeline. */
+interface Batch extends GrowingWork {
   /** Null: the requests name no key, so this server runs them by itself. */
   readonly chain: ChainId | null
   /** Whether the batch takes its place among the writes at the head. Otherwise any replica answers it. */
@@ -54,8 +57,6 @@ interface Batch extends Work {
   refusals: string[] | null
 }
 
-const UNSENT = { isSent: false, outcome: null, held: null, refusals: null } as const
-const READ = { flags: [] } as const
 const REFUSALS_IN_ROW_MAX = 16
 
 export class Pipeline {
@@ -106,7 +107,7 @@ export class Pipeline {
   add(command: Command, args: Args): boolean {
     const keys = keysOf(command, args)
     if (keys.length === 0)
-      return this.isEmpty && this.#startAlone(this.#batchOf({ command, args: args.keep(), keys }, null))
+      return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
     const { chain, isHead } = this.#route(command, keys)
     const last = this.#batches.at(-1)
     if (isWrite(command)) {
@@ -119,7 +120,7 @@ export class Pipeline {
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
     } else return this.#addRead(command, args, keys, chain)
-    return this.#start(this.#batchOf({ command, args, keys }, chain, true))
+    return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
   }
 
   /** Takes a transaction. The pipeline must be empty. @throws {ReplyError} as `add` does. */
@@ -131,16 +132,7 @@ export class Pipeline {
       keys: keysOf(command, args),
     }))
     const keys = [...requests.flatMap((request) => request.keys), ...watched.keys()]
-    this.#startAlone({
-      requests,
-      keys,
-      watched,
-      isTracked,
-      chain: null,
-      isAtHead: false,
-      transaction,
-      ...UNSENT,
-    })
+    this.#startAlone({ requests, keys, watched, isTracked }, transaction)
   }
 
   /** Ends the batch that reads may join, so that it can be sent. @returns false if there is none. */
@@ -180,7 +172,7 @@ export class Pipeline {
     if (maySucceedApart(first, first.outcome)) {
       first.held?.end()
       const { requests, chain, isTracked } = first
-      batches.splice(0, 1, ...requests.map((request) => ({ ...this.#batchOf(request, chain), isTracked })))
+      batches.splice(0, 1, ...requests.map((request) => batchOf(this.#workOf(request, isTracked), chain)))
       return true
     }
     let shown = 0
@@ -206,33 +198,21 @@ export class Pipeline {
     }
   }
 
-  #batchOf(request: KeyedRequest, chain: ChainId | null, isAtHead = false): Batch {
-    return {
-      requests: [request],
-      keys: [...request.keys],
-      watched: null,
-      isTracked: isTracked(this.#session),
-      chain,
-      isAtHead,
-      transaction: null,
-      isSent: false,
-      outcome: null,
-      held: null,
-      refusals: null,
-    }
+  #workOf(request: KeyedRequest, tracked = isTracked(this.#session)): GrowingWork {
+    return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
-  /** Finds the chain of a batch and sends it, while the pipeline is empty. Without keys, it runs here. */
-  #startAlone(batch: Batch): true {
-    if (batch.keys.length > 0) {
+  /** Finds the chain of some work and sends it, while the pipeline is empty. Without keys, it runs here. */
+  #startAlone(work: GrowingWork, transaction: Transaction | null): true {
+    if (work.keys.length > 0) {
       // A server that can carry out a write can also answer the reads.
-      const write = batch.requests.find(({ command }) => isWrite(command))?.command
-      const { chain } = this.#route(write ?? READ, batch.keys)
-      return this.#start({ ...batch, chain, isAtHead: write !== undefined })
+      const write = work.requests.find(({ command }) => isWrite(command))?.command
+      const { chain } = this.#route(write ?? { flags: [] }, work.keys)
+      return this.#start(batchOf(work, chain, write !== undefined, transaction))
     }
-    const outcome = runWithoutKeys(batch, this.#session)
-    if (typeof outcome === 'string') return this.#startAlone({ ...batch, keys: [outcome] })
-    batch.isSent = true
+    const outcome = runWithoutKeys(work, this.#session)
+    if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
+    const batch = batchOf(work, null, false, transaction)
     this.#batches.push(batch)
     this.#end(batch, outcome)
     return true
@@ -248,7 +228,7 @@ export class Pipeline {
   #addRead(command: Command, args: Args, keys: Key[], chain: ChainId): boolean {
     const batch = this.#growing
     if (batch === null) {
-      this.#growing = this.#batchOf(keptRead(command, args, keys), chain)
+      this.#growing = batchOf(this.#workOf(keptRead(command, args, keys)), chain)
       return true
     }
     // A call of a script by its hash may stand for megabytes, so it begins a batch of its own.
@@ -312,7 +292,7 @@ export class Pipeline {
     result: ReadResult | WriteResult | Failure,
   ): void {
     try {
-      this.#end(batch, outcomeOf(command, result, this.#session))
+      this.#end(batch, outcomeOf(command, result))
     } catch (error) {
       this.#session.giveUp(this.#door.host.errorFor(error).message)
     }
@@ -320,19 +300,19 @@ export class Pipeline {
 
   /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */
   #end(batch: Batch, outcome: Outcome): void {
-    batch.outcome = outcome
     if (outcome.type === 'done') {
       for (const message of outcome.messages) this.#door.channels.publish(message)
       if (this.#session.tracking !== null)
         this.#door.tracking.wrote(this.#session, outcome.changed, outcome.at)
     }
+    batch.outcome = outcome
     this.#answered()
   }
 
   /** Writes the replies of a batch, and remembers what the client has read. */
   #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
     const door = this.#door
-    const { requests, chain, transaction } = batch
+    const { requests, transaction } = batch
     const begun = reply.length
     if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
     else if (outcome.type === 'failure')
@@ -340,9 +320,9 @@ export class Pipeline {
         this.#showFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
     else {
-      if (transaction !== null) transaction.show(outcome, reply)
-      else for (let i = 0; i < requests.length; i++) door.answer(reply, () => outcome.show(i, reply))
-      if (batch.isTracked && chain !== null) this.#track(outcome)
+      if (transaction !== null) door.answer(reply, () => transaction.show(outcome, reply))
+      else for (let i = 0; i < requests.length; i++) this.#showOne(batch, i, outcome, reply)
+      if (batch.isTracked) this.#track(outcome)
     }
     if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
     if (batch.held === null) return
@@ -357,6 +337,14 @@ export class Pipeline {
     this.#door.refuse(reply, text)
   }
 
+  #showOne({ requests }: Batch, index: number, done: Done, reply: ReplyWriter): void {
+    const begun = reply.length
+    this.#door.answer(reply, () => done.show(index, reply))
+    if (requests[index]?.command.name !== 'get') return
+    if (reply.isNullAt(begun)) this.#door.statistics.misses++
+    else this.#door.statistics.hits++
+  }
+
   /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
   #track({ read, changed, at }: Done): void {
     const session = this.#session
@@ -364,6 +352,28 @@ export class Pipeline {
     const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
     if (outdated.length > 0) this.#door.tracking.invalidate(session, outdated)
     if (current.length > 0) this.#door.tracking.note(session, current, at)
+  }
+}
+
+function batchOf(
+  { requests, keys, watched, isTracked }: GrowingWork,
+  chain: ChainId | null,
+  isAtHead = false,
+  transaction: Transaction | null = null,
+): Batch {
+  const isSent = chain === null
+  return {
+    requests,
+    keys,
+    watched,
+    isTracked,
+    chain,
+    isAtHead,
+    transaction,
+    isSent,
+    outcome: null,
+    held: null,
+    refusals: null,
   }
 }
 

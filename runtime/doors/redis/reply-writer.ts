@@ -7,7 +7,7 @@ const KEPT_BYTES_MAX = 1024 * 1024
 /** An error may quote what the client has sent, and is cut off here. */
 const ERROR_BYTES_MAX = 128 * 1024
 const SHORT_BYTES = 64
-const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS] = [13, 10, 36, 58, 42, 48, 45]
+const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS, UNDERSCORE] = [13, 10, 36, 58, 42, 48, 45, 95]
 
 type Field = string | number | readonly string[]
 
@@ -36,6 +36,11 @@ export class ReplyWriter {
   /** The memory that begins with `written`. A reader that knows where a reply ends needs no view of it. */
   get memory(): Buffer {
     return this.#buffer
+  }
+
+  /** Whether the reply that begins at this position is null. */
+  isNullAt(at: number): boolean {
+    return this.#buffer[at] === UNDERSCORE || (this.#buffer[at] === DOLLAR && this.#buffer[at + 1] === MINUS)
   }
 
   /** Forgets everything written after this length. */

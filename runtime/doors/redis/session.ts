@@ -1,8 +1,7 @@
 /** The parts of their connection and of the door that commands may read and change. */
 
 import type { Principal } from '../../../protocol/access.ts'
-import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
-import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
+import type { Key, Seq } from '../../../protocol/ids.ts'
 import type { ProgramEffects, Watched } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { Access } from './access.ts'
@@ -28,15 +27,18 @@ import type { WritesOnWay } from './writes-on-way.ts'
 /** Writes the reply of an asynchronous command that has ended. */
 export type Answer = (reply: ReplyWriter) => void
 
-/** Carries out a command that concerns the connection or the server, not the keys. Throws `ReplyError`. */
-export type Now = (session: RedisSession, args: Args, reply: ReplyWriter) => void
+/**
+ * Carries out a command that concerns the connection or the server. It writes the reply, or throws a
+ * `ReplyError`. If it has to wait, it returns a promise of its answer; but not in a transaction (`mayWait`).
+ */
+export type Serve = Serving<void> | Serving<Promise<Answer>>
+type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
 
+/** A command as a connection knows it. Without `serve`, it goes to the pipeline. */
 export interface SessionCommand extends Command {
-  readonly now?: Now
-  /** Carries the command out asynchronously. If it has `now`, too, only a door that is a proxy uses this. */
-  readonly task?: (session: RedisSession, args: Args) => Promise<Answer>
-  /** Takes the place of `now` outside a transaction if the answer has to wait; otherwise it returns null. */
-  readonly later?: (session: RedisSession, args: Args) => Promise<Answer> | null
+  readonly serve?: Serve
+  /** Whether it may be part of a transaction. Default: it may. */
+  readonly isQueued?: (door: DoorServices) => boolean
 }
 
 /** The requests were carried out. Each of them may have ended with an error of its own. */
@@ -48,13 +50,13 @@ export interface Done extends ProgramEffects {
   show(index: number, reply: ReplyWriter): void
 }
 
-/** The commands on keys between MULTI and EXEC. */
+/** Commands on keys that run in one piece and have one reply: those before EXEC, or WATCH. */
 export interface Transaction {
   readonly requests: readonly Request[]
   readonly watched: Watched
   /** Whether the client may keep what these commands read. */
   readonly isTracked: boolean
-  /** Writes the reply of EXEC, unless the transaction was not carried out. */
+  /** Writes that reply, unless the commands were not carried out. */
   show(done: Done, reply: ReplyWriter): void
 }
 
@@ -117,8 +119,6 @@ export interface DoorServices {
   answer(reply: ReplyWriter, write: () => void): void
   /** Finds the chain of these keys. @throws {ReplyError} another server has it, or none. */
   routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
-  /** Reads from a chain. @throws {ReplyError} the store has failed. */
-  read(chain: ChainId, command: ReadCommand): Promise<ReadResult>
 }
 
 /** Whether clients see this server as a replica. */
@@ -132,12 +132,6 @@ export const modeOf = ({ proxies }: DoorServices): string => (proxies ? 'standal
 export function needsCluster({ proxies }: DoorServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
 }
-
-export const isTask = (
-  command: SessionCommand,
-  { proxies }: DoorServices,
-): command is SessionCommand & Required<Pick<SessionCommand, 'task'>> =>
-  command.task !== undefined && (command.now === undefined || proxies)
 
 /** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
 export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {

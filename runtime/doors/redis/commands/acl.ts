@@ -5,7 +5,7 @@ import { int64 } from '../numbers.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import { Args } from '../request-reader.ts'
-import type { Now, RedisSession, SessionCommand } from '../session.ts'
+import type { RedisSession, Serve, SessionCommand } from '../session.ts'
 import { CATEGORIES, categoriesOf } from './categories.ts'
 import { container, refusing, type Subcommands, sayNone } from './container.ts'
 
@@ -46,7 +46,7 @@ function userNamed(session: RedisSession, name: string): Principal | null {
   return session.door.access.users().find((user) => user.name === name) ?? null
 }
 
-const getUser: Now = (session, args, reply) => {
+const getUser: Serve = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
   const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
@@ -60,7 +60,7 @@ const getUser: Now = (session, args, reply) => {
   for (const rule of others) reply.fields({ ...rule })
 }
 
-const dryRun: Now = (session, args, reply) => {
+const dryRun: Serve = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
   const name = args.text(3)
@@ -73,7 +73,7 @@ const dryRun: Now = (session, args, reply) => {
   else reply.text(refusal.dryRun)
 }
 
-const categories: Now = ({ door }, args, reply) => {
+const categories: Serve = ({ door }, args, reply) => {
   if (args.count === 2) return reply.texts(CATEGORIES)
   const wanted = args.lower(2)
   if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
@@ -82,7 +82,7 @@ const categories: Now = ({ door }, args, reply) => {
 }
 
 /** Makes a random password, for `catenary user add --password-file -` for example. */
-const generate: Now = ({ door }, args, reply) => {
+const generate: Serve = ({ door }, args, reply) => {
   const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
@@ -95,14 +95,17 @@ const generate: Now = ({ door }, args, reply) => {
 const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')
 
 const ACL: Subcommands = {
-  whoami: { arity: 2, now: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
-  users: { arity: 2, now: ({ door }, _, reply) => reply.texts(door.access.users().map(({ name }) => name)) },
-  list: { arity: 2, now: ({ door }, _, reply) => reply.texts(door.access.users().map(lineOf)) },
-  getuser: { arity: 3, now: getUser },
-  cat: { arity: -2, now: categories },
-  dryrun: { arity: -4, now: dryRun },
-  genpass: { arity: -2, now: generate },
-  log: { arity: -2, now: sayNone },
+  whoami: { arity: 2, serve: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
+  users: {
+    arity: 2,
+    serve: ({ door }, _, reply) => reply.texts(door.access.users().map(({ name }) => name)),
+  },
+  list: { arity: 2, serve: ({ door }, _, reply) => reply.texts(door.access.users().map(lineOf)) },
+  getuser: { arity: 3, serve: getUser },
+  cat: { arity: -2, serve: categories },
+  dryrun: { arity: -4, serve: dryRun },
+  genpass: { arity: -2, serve: generate },
+  log: { arity: -2, serve: sayNone },
   setuser: keptElsewhere,
   deluser: keptElsewhere,
   load: keptElsewhere,

@@ -7,7 +7,8 @@ import { matchesGlob, patternAt } from '../glob.ts'
 import { mayHear, mayPublish, mayStaySubscribed } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Answer, DoorServices, Now, RedisSession, SessionCommand } from '../session.ts'
+import type { Args } from '../request-reader.ts'
+import type { DoorServices, RedisSession, SessionCommand } from '../session.ts'
 import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
@@ -28,7 +29,7 @@ function confirm(
 }
 
 function subscribe(name: string, kind: Kind): SessionCommand {
-  const now: Now = (session, args, reply) => {
+  const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
     const { door, subscriptions } = session
     for (const channel of args.texts(1)) {
       if (kind === 'shardChannels') checkShard(door, channel)
@@ -44,17 +45,17 @@ function subscribe(name: string, kind: Kind): SessionCommand {
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Subscribes to channels.',
-    now,
     // Every change after the confirmation has to become an event, so the feed begins first.
-    later: (session, args) => {
+    serve: (session, args, reply, mayWait) => {
       const { door } = session
-      if (!args.texts(1).some((channel) => isOfEvents(kind, channel))) return null
-      const answer: Answer = (reply) => {
-        door.answer(reply, () => now(session, args, reply))
+      const hearsEvents = args.texts(1).some((channel) => isOfEvents(kind, channel))
+      const begun = mayWait && hearsEvents ? door.changes.untilBegun() : null
+      if (begun === null) return subscribeAll(session, args, reply)
+      return begun.then(() => (later) => {
+        door.answer(later, () => subscribeAll(session, args, later))
         // The user may have lost a grant meanwhile.
         if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
-      }
-      return door.changes.untilBegun()?.then(() => answer) ?? null
+      })
     },
   }
 }
@@ -65,7 +66,7 @@ const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
   group: 'pubsub',
   summary: 'Ends subscriptions.',
-  now: (session, args, reply) => {
+  serve: (session, args, reply) => {
     const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
     if (names.length === 0) confirm(session, name, null, kind, reply)
     for (const channel of names) {
@@ -88,7 +89,7 @@ const heardBy = (session: RedisSession, kind: Kind): string[] =>
 
 const listed = (kind: Kind): Subcommand => ({
   arity: -2,
-  now: (session, args, reply) => {
+  serve: (session, args, reply) => {
     const pattern = args.count > 2 ? patternAt(args, 2) : '*'
     reply.texts(heardBy(session, kind).filter((name) => matchesGlob(pattern, name)))
   },
@@ -96,7 +97,7 @@ const listed = (kind: Kind): Subcommand => ({
 
 const counted = (kind: Kind): Subcommand => ({
   arity: -2,
-  now: (session, args, reply) => {
+  serve: (session, args, reply) => {
     const names = args.texts(2)
     reply.array(2 * names.length)
     for (const name of names) {
@@ -111,7 +112,7 @@ const PUBSUB: Subcommands = {
   shardchannels: listed('shardChannels'),
   numsub: counted('channels'),
   shardnumsub: counted('shardChannels'),
-  numpat: { arity: 2, now: (session, _, reply) => reply.integer(heardBy(session, 'patterns').length) },
+  numpat: { arity: 2, serve: (session, _, reply) => reply.integer(heardBy(session, 'patterns').length) },
 }
 
 /**
@@ -144,7 +145,7 @@ export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
     ...PUBLISH,
     name: 'publish',
     summary: 'Sends a message to all subscribers of a channel.',
-    now: ({ door }, args, reply) =>
+    serve: ({ door }, args, reply) =>
       reply.integer(door.channels.publish(messageBytes('channels', args.text(1), args.bytes(2)))),
     run: publishLater('channels'),
   },
@@ -152,7 +153,7 @@ export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
     ...PUBLISH,
     name: 'spublish',
     summary: 'Sends a message to all subscribers at the chain of the channel.',
-    now: ({ door }, args, reply) => {
+    serve: ({ door }, args, reply) => {
       checkShard(door, args.text(1))
       reply.integer(door.channels.publish(messageBytes('shardChannels', args.text(1), args.bytes(2))))
     },

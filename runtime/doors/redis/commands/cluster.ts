@@ -5,7 +5,7 @@ import { checkArity } from '../command.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, type Now, needsCluster, type RedisSession, type SessionCommand } from '../session.ts'
+import { type Answer, needsCluster, type RedisSession, type Serve, type SessionCommand } from '../session.ts'
 import type { ClusterNode, Seat } from '../topology.ts'
 import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
 import { linesOf } from './information.ts'
@@ -22,7 +22,7 @@ function saySeat({ id, address }: Seat, reply: ReplyWriter): void {
   reply.array(0)
 }
 
-const slots: Now = ({ door: { topology } }, _, reply) => {
+const slots: Serve = ({ door: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
     const seats = topology.seatsOf(config)
     const headKnown = seats[0]?.server === config.members[0]?.server
@@ -38,7 +38,7 @@ const slots: Now = ({ door: { topology } }, _, reply) => {
   }
 }
 
-const shards: Now = (session, _, reply) => {
+const shards: Serve = (session, _, reply) => {
   const { topology, store } = session.door
   const { routes } = topology
   reply.array(routes.length)
@@ -101,7 +101,7 @@ function information({ door: { topology } }: RedisSession): string {
   })
 }
 
-const replicasOf: Now = (session, args, reply) => {
+const replicasOf: Serve = (session, args, reply) => {
   const { nodes } = session.door.topology
   const master = nodes.find(({ id }) => id === args.text(2))
   if (master === undefined) throw new ReplyError(`ERR Unknown node ${args.text(2)}`)
@@ -122,23 +122,23 @@ const OF_MANAGER = [
 ]
 
 const CLUSTER: Subcommands = {
-  slots: { arity: 2, now: slots },
-  shards: { arity: 2, now: shards },
+  slots: { arity: 2, serve: slots },
+  shards: { arity: 2, serve: shards },
   nodes: {
     arity: 2,
-    now: (session, _, reply) =>
+    serve: (session, _, reply) =>
       reply.verbatim(session.door.topology.nodes.map((node) => `${nodeLine(session, node)}\n`).join('')),
   },
-  info: { arity: 2, now: (session, _, reply) => reply.verbatim(information(session)) },
-  keyslot: { arity: 3, now: (_, args, reply) => reply.integer(slotOf(asKey(args.text(2)))) },
+  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(information(session)) },
+  keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOf(asKey(args.text(2)))) },
   myid: {
     arity: 2,
-    now: ({ door, follows }, _, reply) => reply.text(door.topology.idOf(door.store.id, follows)),
+    serve: ({ door, follows }, _, reply) => reply.text(door.topology.idOf(door.store.id, follows)),
   },
-  replicas: { arity: 3, now: replicasOf },
-  slaves: { arity: 3, now: replicasOf },
-  links: { arity: 2, now: sayNone },
-  'count-failure-reports': { arity: 3, now: sayZero },
+  replicas: { arity: 3, serve: replicasOf },
+  slaves: { arity: 3, serve: replicasOf },
+  links: { arity: 2, serve: sayNone },
+  'count-failure-reports': { arity: 3, serve: sayZero },
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
 }
 
@@ -157,7 +157,7 @@ async function cluster(session: RedisSession, args: Args): Promise<Answer> {
     const keys = await keysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
-  return (reply) => session.door.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply))
+  return (reply) => session.door.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply, false))
 }
 
 export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
@@ -168,6 +168,7 @@ export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
     group: 'cluster',
     summary: 'Shows the cluster: heads as masters, the other members as their replicas.',
     subcommands: Object.keys({ ...CLUSTER, ...OF_KEYS }),
-    task: cluster,
+    isQueued: () => false,
+    serve: cluster,
   },
 ]

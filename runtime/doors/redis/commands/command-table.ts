@@ -4,7 +4,7 @@ import { matchesGlob } from '../glob.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { DoorServices, Now, RedisSession, SessionCommand } from '../session.ts'
+import type { DoorServices, RedisSession, Serve, SessionCommand } from '../session.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
@@ -32,7 +32,7 @@ function describe(command: Command, reply: ReplyWriter): void {
 const namesIn = (args: Args, { commands }: DoorServices): string[] =>
   args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 
-const information: Now = ({ door }, args, reply) => {
+const information: Serve = ({ door }, args, reply) => {
   const names = namesIn(args, door)
   reply.array(names.length)
   for (const name of names) {
@@ -42,7 +42,7 @@ const information: Now = ({ door }, args, reply) => {
   }
 }
 
-const documents: Now = ({ door }, args, reply) => {
+const documents: Serve = ({ door }, args, reply) => {
   const names = namesIn(args, door)
   const known = names.flatMap((name) => door.commands.get(name) ?? [])
   reply.map(known.length)
@@ -52,7 +52,7 @@ const documents: Now = ({ door }, args, reply) => {
   }
 }
 
-const list: Now = ({ door }, args, reply) => {
+const list: Serve = ({ door }, args, reply) => {
   const filters: Readonly<Record<string, (command: Command, value: string) => boolean>> = {
     aclcat: (command, value) => categoriesOf(command).includes(`@${value}`),
     pattern: ({ name }, value) => matchesGlob(value, name),
@@ -78,14 +78,14 @@ function keysOfCommand({ door }: RedisSession, args: Args) {
 }
 
 const COMMAND: Subcommands = {
-  count: { arity: 2, now: ({ door }, _, reply) => reply.integer(door.commands.size) },
-  list: { arity: -2, now: list },
-  info: { arity: -2, now: information },
-  docs: { arity: -2, now: documents },
-  getkeys: { arity: -4, now: (session, args, reply) => reply.texts(keysOfCommand(session, args).keys) },
+  count: { arity: 2, serve: ({ door }, _, reply) => reply.integer(door.commands.size) },
+  list: { arity: -2, serve: list },
+  info: { arity: -2, serve: information },
+  docs: { arity: -2, serve: documents },
+  getkeys: { arity: -4, serve: (session, args, reply) => reply.texts(keysOfCommand(session, args).keys) },
   getkeysandflags: {
     arity: -4,
-    now: (session, args, reply) => {
+    serve: (session, args, reply) => {
       const { keys, command } = keysOfCommand(session, args)
       reply.array(keys.length)
       for (const key of keys) {
@@ -105,9 +105,9 @@ export const COMMAND_COMMANDS: readonly SessionCommand[] = [
     group: 'server',
     summary: 'The commands that this server knows.',
     subcommands: Object.keys(COMMAND),
-    now: (session, args, reply) => {
-      if (args.count === 1) information(session, args, reply)
-      else byName('command', COMMAND)(session, args, reply)
+    serve: (session, args, reply) => {
+      if (args.count === 1) information(session, args, reply, false)
+      else byName('command', COMMAND)(session, args, reply, false)
     },
   },
 ]

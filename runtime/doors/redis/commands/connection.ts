@@ -12,14 +12,14 @@ import {
   type Answer,
   isReplica,
   modeOf,
-  type Now,
   needsCluster,
   type RedisSession,
+  type Serve,
   type SessionCommand,
 } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, type Subcommands, sayOk, sayZero } from './container.ts'
-import { redirectOf, TRACKING, trackLater } from './tracking.ts'
+import { redirectOf, TRACKING } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -142,7 +142,7 @@ function flagsOf(session: RedisSession): string {
   return flags === '' ? 'N' : flags
 }
 
-const killClients: Now = (session, args, reply) => {
+const killClients: Serve = (session, args, reply) => {
   const { sessions } = session.door
   if (args.count === 3) {
     const found = [...sessions].find(({ remote }) => remote === args.text(2))
@@ -180,7 +180,7 @@ function closeSession(session: RedisSession, other: RedisSession): void {
   else other.kill()
 }
 
-const listClients: Now = (session, args, reply) => {
+const listClients: Serve = (session, args, reply) => {
   let shown = [...session.door.sessions]
   if (args.count > 2 && args.upper(2) === 'ID') {
     const ids = new Set(Array.from({ length: args.count - 3 }, (_, i) => Number(int64(args, i + 3))))
@@ -193,24 +193,24 @@ const listClients: Now = (session, args, reply) => {
   reply.verbatim(shown.map((each) => `${describe(each)}\n`).join(''))
 }
 
-const onOff: Now = (_, args, reply) => {
+const onOff: Serve = (_, args, reply) => {
   if (!/^(on|off)$/i.test(args.text(2))) syntaxError()
   reply.ok()
 }
 
 const CLIENT: Subcommands = {
-  id: { arity: 2, now: ({ id }, _, reply) => reply.integer(id) },
-  getname: { arity: 2, now: ({ name }, _, reply) => (name === '' ? reply.null() : reply.text(name)) },
+  id: { arity: 2, serve: ({ id }, _, reply) => reply.integer(id) },
+  getname: { arity: 2, serve: ({ name }, _, reply) => (name === '' ? reply.null() : reply.text(name)) },
   setname: {
     arity: 3,
-    now: (session, args, reply) => {
+    serve: (session, args, reply) => {
       session.name = clientName(args, 2)
       reply.ok()
     },
   },
   setinfo: {
     arity: 4,
-    now: (_, args, reply) => {
+    serve: (_, args, reply) => {
       const attribute = args.lower(2)
       if (args.length(3) > NAME_BYTES_MAX) throw new ReplyError('ERR the name is too long')
       if (attribute !== 'lib-name' && attribute !== 'lib-ver')
@@ -218,14 +218,14 @@ const CLIENT: Subcommands = {
       reply.ok()
     },
   },
-  info: { arity: 2, now: (session, _, reply) => reply.verbatim(`${describe(session)}\n`) },
-  list: { arity: -2, now: listClients },
-  kill: { arity: -3, now: killClients },
-  'no-evict': { arity: 3, now: onOff },
-  'no-touch': { arity: 3, now: onOff },
+  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(`${describe(session)}\n`) },
+  list: { arity: -2, serve: listClients },
+  kill: { arity: -3, serve: killClients },
+  'no-evict': { arity: 3, serve: onOff },
+  'no-touch': { arity: 3, serve: onOff },
   reply: {
     arity: 3,
-    now: (session, args, reply) => {
+    serve: (session, args, reply) => {
       const mode = args.upper(2)
       if (mode === 'ON') {
         session.setReplies('all')
@@ -236,15 +236,15 @@ const CLIENT: Subcommands = {
     },
   },
   ...TRACKING,
-  unblock: { arity: -3, now: sayZero },
-  unpause: { arity: 2, now: sayOk },
+  unblock: { arity: -3, serve: sayZero },
+  unpause: { arity: 2, serve: sayOk },
 }
 
 const SERVED_ALONE =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
 
 /** Answers at once: every write that was answered is on all members of its chain. */
-const wait: Now = (session, args, reply) => {
+const wait: Serve = (session, args, reply) => {
   int64(args, 1) // the number of replicas only has to be valid
   const timeout = toInt64(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
@@ -260,24 +260,24 @@ function pong(_: unknown, args: Args, reply: ReplyWriter): void {
   else reply.simple('PONG')
 }
 
-const ping: Now = (session, args, reply) => {
+const ping: Serve = (session, args, reply) => {
   if (args.count > 2 || session.protocol === 3 || !session.isSubscribed) pong(session, args, reply)
   else reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
 }
 
-const quit: Now = (session, _, reply) => {
+const quit: Serve = (session, _, reply) => {
   reply.ok()
   session.end()
 }
 
-const reset: Now = (session, _, reply) => {
+const reset: Serve = (session, _, reply) => {
   session.reset()
   reply.protocol = session.protocol
   reply.simple('RESET')
 }
 
 const setReadOnly =
-  (readOnly: boolean): Now =>
+  (readOnly: boolean): Serve =>
   (session, _, reply) => {
     needsCluster(session.door)
     session.readOnly = readOnly
@@ -289,46 +289,52 @@ const BEFORE_LOGIN = { ...BASE, flags: [...BASE.flags, 'no_auth', 'allow_busy'] 
 const ROUTING = { flags: ['loading', 'stale', 'fast'], group: 'cluster', arity: 1 } as const
 
 export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
-  { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', now: ping, run: pong },
+  { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', serve: ping, run: pong },
   {
     ...BASE,
     flags: ['loading', 'stale', 'fast'],
     name: 'echo',
     arity: 2,
     summary: 'Answers with its argument.',
-    now: (_, args, reply) => reply.bulk(args.bytes(1)),
+    serve: (_, args, reply) => reply.bulk(args.bytes(1)),
     run: (_, args, reply) => reply.bulk(args.bytes(1)),
   },
-  { ...BEFORE_LOGIN, name: 'hello', arity: -1, summary: 'Chooses the protocol.', task: hello },
-  { ...BEFORE_LOGIN, name: 'auth', arity: -2, summary: 'Logs in.', task: auth },
-  { ...BEFORE_LOGIN, name: 'quit', arity: -1, summary: 'Closes the connection.', now: quit },
-  { ...BEFORE_LOGIN, name: 'reset', arity: 1, summary: 'Makes the connection like a new one.', now: reset },
+  {
+    ...BEFORE_LOGIN,
+    name: 'hello',
+    arity: -1,
+    summary: 'Chooses the protocol.',
+    isQueued: () => false,
+    serve: hello,
+  },
+  { ...BEFORE_LOGIN, name: 'auth', arity: -2, summary: 'Logs in.', isQueued: () => false, serve: auth },
+  { ...BEFORE_LOGIN, name: 'quit', arity: -1, summary: 'Closes the connection.', serve: quit },
+  { ...BEFORE_LOGIN, name: 'reset', arity: 1, summary: 'Makes the connection like a new one.', serve: reset },
   {
     ...BASE,
     name: 'select',
     arity: 2,
     summary: 'Chooses a database.',
-    now: (_, args, reply) => {
-      if (integer(args, 1) !== 0) throw new ReplyError('ERR SELECT is not allowed in cluster mode')
-      reply.ok()
-    },
-    // Not allowed in a transaction: its commands get their keys, with the database, when they are queued.
-    task: async (session, args) => {
+    // The commands of a transaction get their keys, with the database, when they are queued.
+    isQueued: ({ proxies }) => !proxies,
+    serve: (session, args, reply) => {
       const database = integer(args, 1)
+      if (!session.door.proxies && database !== 0)
+        throw new ReplyError('ERR SELECT is not allowed in cluster mode')
       if (database < 0 || database >= DATABASES) throw new ReplyError('ERR DB index is out of range')
       session.area = areaOf(database)
-      return (reply) => reply.ok()
+      reply.ok()
     },
   },
-  { ...BASE, ...container('client', CLIENT), later: trackLater, summary: 'Lists and changes connections.' },
-  { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', now: setReadOnly(true) },
-  { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', now: setReadOnly(false) },
+  { ...BASE, ...container('client', CLIENT), summary: 'Lists and changes connections.' },
+  { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', serve: setReadOnly(true) },
+  { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', serve: setReadOnly(false) },
   {
     ...ROUTING,
     flags: ['fast'],
     name: 'asking',
     summary: 'Has no effect: a slot moves all at once.',
-    now: ({ door }, _, reply) => {
+    serve: ({ door }, _, reply) => {
       needsCluster(door)
       reply.ok()
     },
@@ -339,6 +345,6 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     name: 'wait',
     arity: 3,
     summary: 'Counts the other members that have all writes of this connection.',
-    now: wait,
+    serve: wait,
   },
 ]

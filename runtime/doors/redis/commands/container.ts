@@ -2,20 +2,20 @@
 import { checkArity } from '../command.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Now } from '../session.ts'
+import type { Serve } from '../session.ts'
 
 export interface Subcommand {
   /** Number of arguments, both names included; negative: at least so many. */
   readonly arity: number
-  readonly now: Now
+  readonly serve: Serve
 }
 
 export type Subcommands = Readonly<Record<string, Subcommand>>
 
 /** Makes a command that calls one of its subcommands by name. */
 export const byName =
-  (name: string, table: Subcommands): Now =>
-  (session, args, reply) => {
+  (name: string, table: Subcommands): Serve =>
+  (session, args, reply, mayWait) => {
     const wanted = args.lower(1)
     if (wanted === 'help' && args.count === 2) return help(name, table, reply)
     const found = Object.hasOwn(table, wanted) ? table[wanted] : undefined
@@ -24,7 +24,7 @@ export const byName =
         `ERR unknown subcommand '${args.text(1).slice(0, 128)}'. Try ${name.toUpperCase()} HELP.`,
       )
     checkArity(found, args, `${name}|${wanted}`)
-    found.now(session, args, reply)
+    return found.serve(session, args, reply, mayWait)
   }
 
 /** Makes the parts of a command that consists of these subcommands. */
@@ -32,20 +32,20 @@ export const container = (name: string, table: Subcommands) => ({
   name,
   arity: -2,
   subcommands: Object.keys(table),
-  now: byName(name, table),
+  serve: byName(name, table),
 })
 
 /** Makes a subcommand that always answers with this error. */
 export const refusing = (arity: number, error: string): Subcommand => ({
   arity,
-  now: () => {
+  serve: () => {
     throw new ReplyError(error)
   },
 })
 
-export const sayOk: Now = (_, __, reply) => reply.ok()
-export const sayNone: Now = (_, __, reply) => reply.array(0)
-export const sayZero: Now = (_, __, reply) => reply.integer(0)
+export const sayOk: Serve = (_, __, reply) => reply.ok()
+export const sayNone: Serve = (_, __, reply) => reply.array(0)
+export const sayZero: Serve = (_, __, reply) => reply.integer(0)
 
 function help(name: string, table: Subcommands, reply: ReplyWriter): void {
   reply.lines([

@@ -23,8 +23,9 @@ import {
 import { integer, toInt64 } from '../numbers.ts'
 import { maySee } from '../permissions.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
+import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 
 const DELETE_KEYS = 500
@@ -171,7 +172,7 @@ async function countKeys(session: RedisSession): Promise<Answer> {
   return (reply) => reply.integer(total ?? scanned)
 }
 
-const countInTransaction: Now = (session, _, reply) => {
+function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
   const total = totalHere(session)
   if (total === null)
     throw new ReplyError('ERR slots have just moved: for a moment, DBSIZE only works outside MULTI')
@@ -236,23 +237,24 @@ export async function keysInSlot(session: RedisSession, args: Args): Promise<Key
   return (await firstOf(databaseKeys(session, { slots }), most)).map(({ key }) => key)
 }
 
-const SCAN = { flags: ['readonly'], group: 'generic' } as const
-const FLUSH = { flags: ['write'], group: 'server', arity: -1 } as const
+const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const
+const FLUSH = { flags: ['write'], group: 'server', arity: -1, isQueued: () => false } as const
 
 export const SCAN_COMMANDS: readonly SessionCommand[] = [
-  { ...SCAN, name: 'keys', arity: 2, summary: 'Finds the keys that match a pattern.', task: keys },
-  { ...SCAN, name: 'scan', arity: -2, summary: 'Reads the next keys of a scan.', task: scan },
-  { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', task: randomKey },
+  { ...SCAN, name: 'keys', arity: 2, summary: 'Finds the keys that match a pattern.', serve: keys },
+  { ...SCAN, name: 'scan', arity: -2, summary: 'Reads the next keys of a scan.', serve: scan },
+  { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', serve: randomKey },
   {
     name: 'dbsize',
     arity: 1,
     flags: ['readonly', 'fast'],
     group: 'server',
     summary: 'Counts the keys.',
-    now: countInTransaction,
-    later: countKeys,
-    task: countKeys,
+    // In a transaction it cannot wait for other servers, as a proxy would have to.
+    isQueued: ({ proxies }) => !proxies,
+    serve: (session, _, reply, mayWait) =>
+      mayWait ? countKeys(session) : countInTransaction(session, reply),
   },
-  { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', task: flush },
-  { ...FLUSH, name: 'flushdb', summary: 'Deletes every key of a database.', task: flush },
+  { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', serve: flush },
+  { ...FLUSH, name: 'flushdb', summary: 'Deletes every key of a database.', serve: flush },
 ]

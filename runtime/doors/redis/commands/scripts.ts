@@ -126,7 +126,7 @@ function evaluation(name: string, find: Find): Command {
 const SCRIPT: Subcommands = {
   load: {
     arity: 3,
-    now: ({ door, principal }, args, reply) => {
+    serve: ({ door, principal }, args, reply) => {
       const { scripts, ports } = door.host
       const source = args.text(2)
       scripts.interpreter.load(source, new TimeBudget(ports.scriptTimer))
@@ -135,7 +135,7 @@ const SCRIPT: Subcommands = {
   },
   exists: {
     arity: -3,
-    now: ({ door }, args, reply) => {
+    serve: ({ door }, args, reply) => {
       reply.array(args.count - 2)
       for (let i = 2; i < args.count; i++)
         reply.integer(door.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
@@ -143,7 +143,7 @@ const SCRIPT: Subcommands = {
   },
   flush: {
     arity: -2,
-    now: ({ door }, args, reply) => {
+    serve: ({ door }, args, reply) => {
       if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
         throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
       door.host.scripts.forgetAll()

@@ -4,7 +4,7 @@ import { toFloat } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { isReplica, type Now, type RedisSession, type SessionCommand } from '../session.ts'
+import { isReplica, type RedisSession, type Serve, type SessionCommand } from '../session.ts'
 import { REDIS_VERSION } from '../settings.ts'
 import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
 import { asMaster, asReplica, informationOf, informLater } from './information.ts'
@@ -15,7 +15,7 @@ const NO_EVENT_CLASS =
 const CONFIG: Subcommands = {
   get: {
     arity: -3,
-    now: ({ door }, args, reply) => {
+    serve: ({ door }, args, reply) => {
       const patterns = args.texts(2).map((pattern) => pattern.toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
       reply.fields(Object.fromEntries([...door.settings].filter(([name]) => isWanted(name))))
@@ -23,7 +23,7 @@ const CONFIG: Subcommands = {
   },
   set: {
     arity: -4,
-    now: ({ door }, args, reply) => {
+    serve: ({ door }, args, reply) => {
       const { settings } = door
       let { classes } = door.events
       for (let i = 2; i < args.count; i += 2) {
@@ -48,7 +48,7 @@ const CONFIG: Subcommands = {
   },
   resetstat: {
     arity: 2,
-    now: ({ door }, _, reply) => {
+    serve: ({ door }, _, reply) => {
       door.statistics.reset()
       reply.ok()
     },
@@ -57,20 +57,20 @@ const CONFIG: Subcommands = {
 }
 
 const LATENCY: Subcommands = {
-  latest: { arity: 2, now: sayNone },
-  history: { arity: 3, now: sayNone },
-  reset: { arity: -2, now: sayZero },
+  latest: { arity: 2, serve: sayNone },
+  history: { arity: 3, serve: sayNone },
+  reset: { arity: -2, serve: sayZero },
   doctor: {
     arity: 2,
-    now: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http door.\n'),
+    serve: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http door.\n'),
   },
-  histogram: { arity: -2, now: (_, __, reply) => reply.map(0) },
+  histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
 }
 
 const SLOWLOG: Subcommands = {
-  get: { arity: -2, now: sayNone },
-  len: { arity: 2, now: sayZero },
-  reset: { arity: 2, now: sayOk },
+  get: { arity: -2, serve: sayNone },
+  len: { arity: 2, serve: sayZero },
+  reset: { arity: 2, serve: sayOk },
 }
 
 const LONGEST_SLEEP_S = 10
@@ -85,7 +85,7 @@ async function debug({ door }: RedisSession, args: Args) {
   return (reply: ReplyWriter) => reply.ok()
 }
 
-const role: Now = (session, _, reply) => {
+const role: Serve = (session, _, reply) => {
   if (isReplica(session)) {
     const { host, port, offset } = asReplica(session.door)
     reply.array(5)
@@ -118,7 +118,7 @@ const blocking = (name: string): SessionCommand => ({
   flags: ['write', 'noscript'],
   group: 'list',
   summary: 'Is refused, because no command here waits for an item.',
-  now: () => {
+  serve: () => {
     throw new ReplyError(
       `ERR '${name}' is not supported: this store has no commands that wait, so it is no queue`,
     )
@@ -132,7 +132,7 @@ const ofFunctions = (name: string): SessionCommand => ({
   flags: ['noscript'],
   group: 'scripting',
   summary: 'Is refused, because this store has no functions. Use EVAL.',
-  now: () => {
+  serve: () => {
     throw new ReplyError('ERR FUNCTION and FCALL are not supported: send the code as a script with EVAL')
   },
 })
@@ -143,35 +143,36 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     name: 'info',
     arity: -1,
     summary: 'Describes the server and its work.',
-    now: (session, args, reply) => reply.verbatim(informationOf(session, args.texts(1))),
-    later: (session, args) => informLater(session, args.texts(1)),
+    serve: (session, args, reply, mayWait) =>
+      (mayWait ? informLater(session, args.texts(1)) : null) ??
+      reply.verbatim(informationOf(session, args.texts(1))),
   },
   {
     ...FAST,
     name: 'time',
     summary: 'Reads the wall clock.',
-    now: ({ door }, _, reply) => time(reply, door.wallMs()),
+    serve: ({ door }, _, reply) => time(reply, door.wallMs()),
     run: (space, _, reply) => time(reply, space.wallMs),
   },
   {
     ...FAST,
     name: 'lastsave',
     summary: 'Answers with the present: all acknowledged writes are on disk.',
-    now: ({ door }, _, reply) => reply.integer(Math.floor(door.wallMs() / 1000)),
+    serve: ({ door }, _, reply) => reply.integer(Math.floor(door.wallMs() / 1000)),
   },
   {
     ...FAST,
     flags: ['noscript', ...FAST.flags],
     name: 'role',
     summary: 'Tells head from replica.',
-    now: role,
+    serve: role,
   },
   {
     ...BASE,
     name: 'lolwut',
     arity: -1,
     summary: 'Draws a chain.',
-    now: (_, __, reply) =>
+    serve: (_, __, reply) =>
       reply.verbatim(
         `o.                     .o\n  'o.               .o'\n     'o..         ..o'\n         'oooooooo'\n\nCatenary, speaking as Redis ver. ${REDIS_VERSION}\n`,
       ),
@@ -181,10 +182,10 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   { ...ADMIN, ...container('slowlog', SLOWLOG), summary: 'Answers with no slow commands.' },
   {
     ...ADMIN,
-    ...container('module', { list: { arity: 2, now: sayNone } }),
+    ...container('module', { list: { arity: 2, serve: sayNone } }),
     summary: 'Answers that there are no modules.',
   },
-  { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', task: debug },
+  { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', isQueued: () => false, serve: debug },
   ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
   ...['function', 'fcall', 'fcall_ro'].map(ofFunctions),
 ]

@@ -3,8 +3,9 @@
 import type { TrackingMode } from '../client-state.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Now, RedisSession } from '../session.ts'
+import type { RedisSession, Serve } from '../session.ts'
 import type { Subcommands } from './container.ts'
 
 /** Each new prefix of a connection is compared with all others. */
@@ -63,7 +64,7 @@ function refuseOverlap(provided: readonly string[], existing: readonly string[])
   }
 }
 
-const setTracking: Now = (session, args, reply) => {
+function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): void {
   const { tracking } = session.door
   const wanted = args.upper(2)
   if (wanted === 'OFF') {
@@ -85,14 +86,13 @@ const setTracking: Now = (session, args, reply) => {
 }
 
 /** Lets CLIENT TRACKING ON wait for the feed, so that the client need not forget its first reads. */
-export const trackLater = (session: RedisSession, args: Args): Promise<Answer> | null => {
-  if (args.count < 3 || args.lower(1) !== 'tracking' || args.upper(2) !== 'ON') return null
-  const { door } = session
-  const answer: Answer = (reply) => door.answer(reply, () => setTracking(session, args, reply))
-  return door.changes.untilBegun()?.then(() => answer) ?? null
+const track: Serve = (session, args, reply, mayWait) => {
+  const begun = mayWait && args.upper(2) === 'ON' ? session.door.changes.untilBegun() : null
+  if (begun === null) return setTracking(session, args, reply)
+  return begun.then(() => (later) => setTracking(session, args, later))
 }
 
-const setCaching: Now = (session, args, reply) => {
+const setCaching: Serve = (session, args, reply) => {
   const opt = session.tracking?.opt ?? null
   if (opt === null)
     throw new ReplyError(
@@ -124,7 +124,7 @@ function flagsOf({ tracking, caching }: RedisSession): string[] {
   ]
 }
 
-const showTracking: Now = (session, _, reply) => {
+const showTracking: Serve = (session, _, reply) => {
   const { broadcast = false, prefixes = [] } = session.tracking ?? {}
   reply.map(3)
   reply.text('flags')
@@ -136,8 +136,8 @@ const showTracking: Now = (session, _, reply) => {
 }
 
 export const TRACKING: Subcommands = {
-  tracking: { arity: -3, now: setTracking },
-  caching: { arity: 3, now: setCaching },
-  trackinginfo: { arity: 2, now: showTracking },
-  getredir: { arity: 2, now: (session, _, reply) => reply.integer(redirectOf(session)) },
+  tracking: { arity: -3, serve: track },
+  caching: { arity: 3, serve: setCaching },
+  trackinginfo: { arity: 2, serve: showTracking },
+  getredir: { arity: 2, serve: (session, _, reply) => reply.integer(redirectOf(session)) },
 }

@@ -1,31 +1,50 @@
+import { asSeq } from '../../../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../../../protocol/limits.ts'
-import { ALL_KEYS, fullName, keysFrom, type Request } from '../command.ts'
+import { ALL_KEYS, fullName, keysFrom, type Request, type Run } from '../command.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
 import { refusalOf } from '../permissions.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { Answer, Done, RedisSession, SessionCommand } from '../session.ts'
+import type { Done, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { isTracked } from '../tracking.ts'
 
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
-async function watch(session: RedisSession, args: Args): Promise<Answer> {
-  const { multi, door } = session
+/** Reads the version of each key at a replica; 0: the key is absent. Only `watch` sees this reply. */
+const readVersions: Run = (space, args, reply) =>
+  reply.simple(
+    keysFrom(args, 1)
+      .map((key) => space.item(key)?.version ?? 0)
+      .join(' '),
+  )
+
+function watch(session: RedisSession, args: Args): void {
+  const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
   const keys = keysFrom(args, 1)
-  const { chain } = door.routeFor(session, WATCH, keys)
-  const fresh = [...new Set(keys)].filter((key) => !multi.watched.has(key))
   // EXEC has to compare all watched keys in one command.
+  const fresh = keys.filter((key) => !multi.watched.has(key))
   if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
-  if (fresh.length > 0) {
-    const result = await door.read(chain, { type: 'get', keys: fresh })
-    const values = result.type === 'values' ? result.values : []
-    for (const [i, key] of fresh.entries()) multi.watch(key, values[i]?.version ?? null)
+  const show = (done: Done, reply: ReplyWriter) => {
+    const begun = reply.length
+    done.show(0, reply)
+    const versions = reply.written
+      .toString('latin1', begun + 1)
+      .split(' ')
+      .map(Number)
+    for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
+    reply.rewind(begun)
+    reply.ok()
   }
-  return (reply) => reply.ok()
+  session.pipeline.addTransaction({
+    requests: [{ command: WATCH, args }],
+    watched: new Map(),
+    isTracked: false,
+    show,
+  })
 }
 
 function exec(session: RedisSession): void {
@@ -37,7 +56,7 @@ function exec(session: RedisSession): void {
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
   session.pipeline.addTransaction({
-    requests: calls.filter(({ command }) => command.now === undefined),
+    requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
     isTracked: isTracked(session) || calls.some(mayBeginTracking),
     show: (done, reply) => showAll(session, calls, done, reply),
@@ -61,10 +80,10 @@ function showAll(
   for (const { command, args } of calls)
     session.door.answer(reply, () => {
       if (command.name === 'script') loading.check()
-      if (command.now === undefined) done.show(shown++, reply)
+      if (command.serve === undefined) done.show(shown++, reply)
       else if (reply.length - begun > LIMITS.outputBytesMax)
         throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
-      else command.now(session, args, reply)
+      else command.serve(session, args, reply, false)
     })
   session.caching = null
 }
@@ -89,7 +108,8 @@ const WATCH: SessionCommand = {
   arity: -2,
   keys: ALL_KEYS,
   summary: 'EXEC does nothing if one of these keys changes before it.',
-  task: watch,
+  serve: watch,
+  run: readVersions,
 }
 
 export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
@@ -99,7 +119,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     name: 'unwatch',
     arity: 1,
     summary: 'Forgets what is watched.',
-    now: ({ multi }, _, reply) => {
+    serve: ({ multi }, _, reply) => {
       multi.unwatch()
       reply.ok()
     },
@@ -109,7 +129,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     name: 'multi',
     arity: 1,
     summary: 'Begins a transaction.',
-    now: ({ multi }, _, reply) => {
+    serve: ({ multi }, _, reply) => {
       if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
       multi.isOpen = true
       reply.ok()
@@ -121,14 +141,14 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
     summary: 'Carries a transaction out.',
-    now: exec,
+    serve: exec,
   },
   {
     ...BASE,
     name: 'discard',
     arity: 1,
     summary: 'Forgets a transaction.',
-    now: ({ multi }, _, reply) => {
+    serve: ({ multi }, _, reply) => {
       if (!multi.isOpen) throw new ReplyError('ERR DISCARD without MULTI')
       multi.clear()
       reply.ok()
