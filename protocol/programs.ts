@@ -27,32 +27,39 @@ export type Watched = ReadonlyMap<Key, Seq | null>
  */
 const writer = new FieldWriter()
 
-/** The first byte of a program holds the version of RESP in its lowest bits, and options above them. */
-const [PROTOCOL, REPORTS_KEYS, OF_PROXY] = [0b11, 0b100, 0b1000]
+/** How a program is run. It travels as one byte: the version of RESP, and a bit for each of the others. */
+export interface ProgramMode {
+  readonly protocol: 2 | 3
+  /** Whether the answer names the keys that were read and changed. */
+  readonly reportsKeys?: boolean
+  /** Whether scripts may use undeclared keys in any slot of the chain. */
+  readonly isOfProxy?: boolean
+  /** Whether the requests are separate reads, so that the replica may answer the first ones only. */
+  readonly mayEndEarly?: boolean
+}
+
+const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 0b10000]
 
 /**
  * Makes a procedure of requests.
  *
  * @param options.keys - all that they declare. They must belong to one chain.
- * @param options.reportsKeys - whether the answer names the keys that were read and changed.
- * @param options.isOfProxy - whether scripts may use undeclared keys in any slot of the chain.
  * @param options.grants - the rights of the user for whom a Redis door asks. Absent: there is no such door,
  * so the program cannot publish.
  */
 export function encodeProgram(
   requests: readonly Arguments[],
-  options: {
+  options: ProgramMode & {
     readonly keys: readonly Key[]
-    readonly protocol: 2 | 3
     readonly watched: Watched
-    readonly reportsKeys?: boolean
-    readonly isOfProxy?: boolean
     readonly grants?: readonly Grant[] | undefined
   },
 ): Call {
-  const { keys, protocol, watched, reportsKeys, isOfProxy, grants } = options
+  const { keys, protocol, watched, reportsKeys, isOfProxy, mayEndEarly, grants } = options
+  const bits =
+    (reportsKeys ? REPORTS_KEYS : 0) | (isOfProxy ? OF_PROXY : 0) | (mayEndEarly ? MAY_END_EARLY : 0)
   writer.begin()
-  writer.byte(protocol | (reportsKeys ? REPORTS_KEYS : 0) | (isOfProxy ? OF_PROXY : 0))
+  writer.byte(protocol | bits)
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
     writer.count(version ?? 0)
@@ -79,16 +86,13 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
 }
 
 /** Reads the first byte of a program. */
-export function readOptions(reader: FieldReader): {
-  protocol: 2 | 3
-  reportsKeys: boolean
-  isOfProxy: boolean
-} {
+export function readMode(reader: FieldReader): ProgramMode {
   const byte = reader.byte()
   return {
     protocol: (byte & PROTOCOL) === 3 ? 3 : 2,
     reportsKeys: (byte & REPORTS_KEYS) !== 0,
     isOfProxy: (byte & OF_PROXY) !== 0,
+    mayEndEarly: (byte & MAY_END_EARLY) !== 0,
   }
 }
 

@@ -78,7 +78,7 @@ export function writeOf(work: Work, session: RedisSession): WriteCommand {
 
 function programOf({ keys, watched, isTracked }: Work, requests: readonly Request[], session: RedisSession) {
   const reportsKeys = isTracked || session.tracking?.noLoop === true
-  return new Program(requests, session, { keys, watched, reportsKeys })
+  return new Program(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
 }
 
 /**
@@ -114,10 +114,18 @@ export function outcomeOf(
   if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
   const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
   if (command.type === 'put')
-    return { type: 'done', at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
   if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
   const show = (index: number, reply: ReplyWriter) => showValue(plain(result.values[index] ?? null), reply)
-  return { type: 'done', at, messages: NONE, read: command.keys, changed: NONE, show }
+  return {
+    type: 'done',
+    count: command.keys.length,
+    at,
+    messages: NONE,
+    read: command.keys,
+    changed: NONE,
+    show,
+  }
 }
 
 const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
@@ -129,5 +137,5 @@ function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
     return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
   const { messages, read, changed } = effectsIn(bytes)
   const show = (index: number, reply: ReplyWriter) => reply.relay(answer.replies[index])
-  return { type: 'done', at, messages, read, changed, show }
+  return { type: 'done', count: answer.replies.length, at, messages, read, changed, show }
 }

@@ -182,6 +182,8 @@ export class Pipeline {
       this.#show(batch, batch.outcome, reply)
     }
     batches.splice(0, shown)
+    if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
+      batches.unshift(restOf(first, first.outcome.count))
     return true
   }
 
@@ -321,7 +323,7 @@ export class Pipeline {
     else if (outcome.type === 'changed') reply.nullArray()
     else {
       if (transaction !== null) door.answer(reply, () => transaction.show(outcome, reply))
-      else for (let i = 0; i < requests.length; i++) this.#showOne(batch, i, outcome, reply)
+      else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
       if (batch.isTracked) this.#track(outcome)
     }
     if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
@@ -375,6 +377,12 @@ function batchOf(
     held: null,
     refusals: null,
   }
+}
+
+/** Makes a batch of the reads that a replica has left for later. */
+function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
+  const requests = all.slice(answered)
+  return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
 }
 
 /**

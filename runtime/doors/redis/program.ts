@@ -15,8 +15,9 @@ import {
   encodeProgram,
   encodeRefusal,
   encodeReplies,
+  type ProgramMode,
   readGrants,
-  readOptions,
+  readMode,
   type Watched,
   withKeys,
   withMessages,
@@ -42,12 +43,10 @@ type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
   readonly door: Pick<DoorServices, 'host' | 'proxies'>
 }
 
-interface ProgramOptions {
+interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
   /** The keys of the requests and the watched ones. Default: they are looked for. */
   readonly keys?: readonly Key[]
   readonly watched?: Watched | null
-  /** Whether the answer names the keys that were read and changed. */
-  readonly reportsKeys?: boolean
 }
 
 const NOTHING_WATCHED: Watched = new Map()
@@ -60,28 +59,23 @@ export class Program implements Call {
   readonly type = 'call'
   readonly keys: readonly Key[]
   readonly requests: readonly Request[]
-  readonly protocol: 2 | 3
+  readonly mode: ProgramMode
   readonly user: Principal | null
   readonly watched: Watched
-  readonly reportsKeys: boolean
-  readonly isOfProxy: boolean
 
   constructor(given: readonly Request[], { protocol, principal, door }: Asker, options: ProgramOptions = {}) {
-    const { keys = keysOfAll(given), watched, reportsKeys = false } = options
+    const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
     this.keys = keys.length < 2 ? keys : distinct(keys)
     this.requests = completedAll(given, door.host.scripts)
-    this.reportsKeys = reportsKeys
-    this.isOfProxy = door.proxies
-    this.protocol = protocol
+    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: door.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
   }
 
   get procedure(): Uint8Array {
-    const { keys, protocol, watched, reportsKeys, isOfProxy, user } = this
+    const { keys, mode, watched, user } = this
     const requests = this.requests.map(({ args }) => args)
-    return encodeProgram(requests, { keys, protocol, watched, reportsKeys, isOfProxy, grants: user?.grants })
-      .procedure
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).procedure
   }
 }
 
@@ -169,7 +163,7 @@ const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member:
  */
 function reachOf(
   call: Call,
-  { user, isOfProxy }: Omit<Program, keyof Call>,
+  { user, mode: { isOfProxy = false } }: Omit<Program, keyof Call>,
   { undeclared }: ProcedureState,
 ): Reach | null {
   const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
@@ -180,7 +174,7 @@ function reachOf(
 /** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
 function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
   const reader = new FieldReader(procedure)
-  const { protocol, reportsKeys, isOfProxy } = readOptions(reader)
+  const mode = readMode(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const requests = reader.list(readRequest)
   if (state.isRepeated) refuseScripts(requests)
@@ -191,7 +185,7 @@ function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<P
     throw new ReplyError('ERR a program may only use the keys that it names')
   const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
   const user = grants === null ? null : userWith(grants)
-  return { requests, protocol, watched, reportsKeys, isOfProxy, user }
+  return { requests, mode, watched, user }
 }
 
 /**
@@ -208,12 +202,15 @@ function refuseScripts(requests: readonly Request[]): void {
     )
 }
 
+/** Separate reads end after this cost, some milliseconds, so that other clients are served in between. */
+const EARLY_END_COST = 4000
+
 /** Takes the replies of one program after the other. */
 const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
 
 /** @throws {ReplyError} the program as a whole is refused. */
 function runRequests(
-  { requests, protocol, reportsKeys, user }: Omit<Program, keyof Call>,
+  { requests, mode, user }: Omit<Program, keyof Call>,
   state: ProcedureState,
   host: ProgramHost,
   reach: Reach | null,
@@ -222,13 +219,14 @@ function runRequests(
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
   space.reach = reach
-  if (reportsKeys) space.read = new Set()
+  if (mode.reportsKeys) space.read = new Set()
   replies.reset(false)
-  replies.protocol = protocol
+  replies.protocol = mode.protocol
   const ends: number[] = []
   for (const request of requests) {
     runCommand(space, request, replies)
     ends.push(replies.length)
+    if (mode.mayEndEarly && (space.cost > EARLY_END_COST || replies.length > LIMITS.readBytesWanted)) break
   }
   const answer = encodeReplies(replies.written, ends)
   const reported = space.read === null ? answer : withKeys(answer, [...space.read], space.changed)

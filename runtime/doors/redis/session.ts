@@ -44,6 +44,8 @@ export interface SessionCommand extends Command {
 /** The requests were carried out. Each of them may have ended with an error of its own. */
 export interface Done extends ProgramEffects {
   readonly type: 'done'
+  /** The number of replies. Of separate reads, only the first ones may have been answered. */
+  readonly count: number
   /** The commit that the replies reflect. */
   readonly at: Seq
   /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
