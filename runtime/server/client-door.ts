@@ -36,7 +36,7 @@ const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
 /** Requests of all clients that may wait, in the replicas and for the scheduler. */
 const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
 /**
- * Bytes of a write that count as one more request. As many large writes fill a user's share as small ones.
+ * Bytes of a request that count as one more. As many large requests fill a user's share as small ones.
  */
 const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
 const TOO_MUCH_WAITS: Failure = {
@@ -52,10 +52,14 @@ const TOO_MUCH_UNREAD: Failure = {
 }
 
 function waitingUser(principal: Principal, message: ClientMessage): WaitingUser {
-  if (message.type === 'write')
-    return { principal, weight: 1 + bytesOfCommand(message.command) / BYTES_WEIGHT, refusal: MAY_HEAR }
+  const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
+  if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
   // An answer may take long, above all to a watch, and meanwhile the user may have lost the grant.
-  return { principal, weight: 1, refusal: () => refusalOf(principal, message) }
+  return {
+    principal,
+    weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
+    refusal: () => refusalOf(principal, message),
+  }
 }
 
 /** Tells a procedure the rights of its sender. They decide about keys that its call does not declare. */
@@ -108,7 +112,7 @@ export class ClientDoor {
 
   /** @param principal - the sender. `refusalOf` has already allowed the message. */
   onMessage(client: string, message: ClientMessage, principal: Principal): void {
-    if (message.type === 'returned') return this.#onReturned(client, message)
+    if (message.type === 'returned') return this.#onReturned(client, message, principal)
     // This client asks for more than it reads. Its connection is breaking, and the rest of its batch with it.
     if (this.#outgoing.refuses(client)) return
     const { call } = message
@@ -170,14 +174,19 @@ export class ClientDoor {
     )
   }
 
-  #onReturned(client: string, { call, chain, key }: ClientMessage & { type: 'returned' }): void {
-    this.#slowHolders.returned({ client, call })
+  #onReturned(
+    client: string,
+    { call, chain, key }: ClientMessage & { type: 'returned' },
+    principal: Principal,
+  ): void {
+    if (!principal.member && this.#slowHolders.isOfOtherUser(ownerOf(principal), client)) return
+    this.#slowHolders.returned({ client, call, chain, key })
     this.#replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
   }
 
   /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
   recall({ client, call }: Holder, chain: ChainId, key: Key): void {
-    this.#slowHolders.recalled({ client, call })
+    this.#slowHolders.recalled({ client, call, chain, key })
     this.#outgoing.toClient(client, { type: 'recall', call, chain, key })
   }
 

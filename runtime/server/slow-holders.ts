@@ -4,11 +4,18 @@
  * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
  */
 import type { Holder } from '../../chain/events.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
 
 /** A return within this time is prompt, and has no consequences. */
 const PROMPT_MS = 20
 /** After a late return, the user gets no delegation for this many times as long as it took. */
 const PAUSE_FACTOR = 10
+
+/** One delegation. The client chooses `call`, and may use the same number for many. */
+interface Held extends Holder {
+  readonly chain: ChainId
+  readonly key: Key
+}
 
 interface User {
   /** When each delegation that is still awaited was asked for, the oldest first. */
@@ -30,6 +37,7 @@ export class SlowHolders {
 
   /** Returns whether this client of this user may get a delegation now, and notes that it may have one. */
   admits(owner: string, client: string): boolean {
+    if (this.isOfOtherUser(owner, client)) return false
     const nowMs = this.#nowMs()
     const user = this.#users.get(owner) ?? { recalls: new Map(), pausedUntilMs: 0 }
     this.#users.set(owner, user)
@@ -46,14 +54,21 @@ export class SlowHolders {
     return true
   }
 
-  recalled(holder: Holder): void {
-    const recalls = this.#clients.get(holder.client)?.user.recalls
-    if (recalls?.has(nameOf(holder)) === false) recalls.set(nameOf(holder), this.#nowMs())
+  recalled(held: Held): void {
+    const recalls = this.#clients.get(held.client)?.user.recalls
+    if (recalls?.has(nameOf(held)) === false) recalls.set(nameOf(held), this.#nowMs())
   }
 
-  returned(holder: Holder): void {
-    const user = this.#clients.get(holder.client)?.user
-    if (user !== undefined) this.#end(user, nameOf(holder), this.#nowMs())
+  /** Whether the delegations of this client are another user's, who was connected under its name before. */
+  isOfOtherUser(owner: string, client: string): boolean {
+    const known = this.#clients.get(client)
+    return known !== undefined && known.user !== this.#users.get(owner) && known.untilMs > this.#nowMs()
+  }
+
+  /** Only a return that names exactly what was recalled counts, because no other one lets the write go on. */
+  returned(held: Held): void {
+    const user = this.#clients.get(held.client)?.user
+    if (user !== undefined) this.#end(user, nameOf(held), this.#nowMs())
   }
 
   #endUnreturned(user: User, nowMs: number): void {
@@ -72,4 +87,4 @@ export class SlowHolders {
   }
 }
 
-const nameOf = ({ client, call }: Holder): string => `${call} ${client}`
+const nameOf = ({ client, call, chain, key }: Held): string => JSON.stringify([client, call, chain, key])

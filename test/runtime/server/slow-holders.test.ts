@@ -41,7 +41,9 @@ async function startServer() {
   const command = { type: 'increment', key, by: 1 } as const
   say('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
   expect(heard.at(-1)?.type).toBe('recall')
-  return { clock, gets, giveBack: () => say('ann', 'first', { type: 'returned', call: 1, chain, key }) }
+  const giveBack = (instead: object = {}, name = 'ann') =>
+    say(name, 'first', { type: 'returned', call: 1, chain, key, ...instead })
+  return { clock, gets, giveBack, server }
 }
 
 test('a prompt return has no consequences', async () => {
@@ -68,4 +70,23 @@ test('a delegation that is never returned counts with its whole time, for all cl
     return gets('ann', `client at ${clock.ms}`)
   })
   expect(answers).toEqual([false, false, false, true])
+})
+
+test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
+  'a prompt return that names another delegation (%o) does not count',
+  async (instead) => {
+    const { clock, gets, giveBack } = await startServer()
+    giveBack(instead)
+    clock.ms += 1000
+    expect(gets('ann', 'first')).toBe(false)
+  },
+)
+
+test('another user who takes the name of a client neither returns its delegations nor takes the blame', async () => {
+  const { clock, gets, giveBack, server } = await startServer()
+  expect(gets('bob', 'first')).toBe(false)
+  giveBack({}, 'bob')
+  expect(server.replica(chain)?.delegations.keys).toEqual([key])
+  clock.ms += 1000
+  expect([gets('ann', 'second'), gets('bob', 'third')]).toEqual([false, true])
 })
