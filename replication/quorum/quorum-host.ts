@@ -11,13 +11,7 @@ import type { Procedures } from '../../chain/procedures.ts'
 import { failure, refuseWriteFields } from '../../chain/refusals.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
-import {
-  asMemberId,
-  asProposalId,
-  asTerm,
-  type MemberId,
-  type ProposalId,
-} from '../../coordinator/raft/ids.ts'
+import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -39,29 +33,24 @@ import {
 import { unreachable } from '../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { RaftHost, type RaftUser } from '../../runtime/coordinator/raft-host.ts'
-import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
-import { RaftStorage, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
 import { type HostedReplica, type HostOptions, OutboxHost } from '../../runtime/server/replica-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
+import { CommittedWork } from './committed-work.ts'
 import { epochOf, ledBy } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LeaderLease, Loyalty } from './leader-lease.ts'
 import { QUORUM_RAFT_LIMITS, QUORUM_TICK_MS } from './limits.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { QuorumReads } from './reads.ts'
+import { atLeast, type Recovered, recover } from './recover.ts'
 import { applied } from './state-machine.ts'
-import { metaOf, replaceStore, StoreSnapshots } from './store-snapshot.ts'
+import { replaceStore, StoreSnapshots } from './store-snapshot.ts'
 import { decodeRaftMessage, encodeRaftMessage } from './wire.ts'
 
 interface QuorumOptions extends HostOptions {
   /** Whether strong reads at the leader use a lease, instead of a round of messages. */
   readonly lease: boolean
   readonly rng: Rng
-}
-
-interface Recovered {
-  readonly storage: RaftStorage
-  readonly stored: StoredRaft
 }
 
 /** Ticks in a row after a pause. Further ones are dropped, so that arrived messages come first. */
@@ -72,6 +61,7 @@ type WriteEvent = Extract<ReplicaEvent, { type: 'write' }>
 export class QuorumHost extends OutboxHost {
   readonly limits: ChainLimits
   readonly procedures: Procedures
+  readonly committed = new CommittedWork(this.server.scheduler)
   readonly #self: MemberId
   readonly #rng: Rng
   readonly #withLease: boolean
@@ -196,28 +186,7 @@ export class QuorumHost extends OutboxHost {
   // A life.
 
   restore(records: readonly LogRecord[]): void {
-    this.#recovered = this.#recover(records)
-  }
-
-  #recover(records: readonly LogRecord[]): Recovered {
-    const found = this.#log.read(records)
-    const { store } = this
-    const torso = store.meta.receivingSnapshot
-    if (torso) {
-      // The log that followed the old state is not enough. A quorum without this member has the leader's
-      // state.
-      store.clear()
-      store.setMeta({ receivingSnapshot: false })
-    }
-    const state = metaOf(store)
-    const recovered = RaftStorage.recover({
-      log: this.#log,
-      where: `the log of ${this.chain}`,
-      records: torso ? found.filter(({ type }) => type === RECORD_TYPES['hard-state']) : found,
-      snapshot: state,
-    })
-    if (torso) this.#log.forget()
-    return recovered
+    this.#recovered = recover(this, this.#log, records)
   }
 
   /** Forms the group with the first configuration. Its members never change. */
@@ -225,7 +194,7 @@ export class QuorumHost extends OutboxHost {
     const isMember = config.members.some(({ server }) => asMemberId(server) === this.#self)
     if (this.#raftHost !== null || !isMember || this.#failed) return
     // A chain that is new here has no log to recover.
-    this.#recovered ??= this.#recover([])
+    this.#recovered ??= recover(this, this.#log, [])
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
     this.#group = config
@@ -374,6 +343,7 @@ export class QuorumHost extends OutboxHost {
     if (raft.role.type !== 'leader') return this.reply(request, this.#notLeader())
     const refusal = refuseWriteFields(command, this.limits)
     if (refusal !== null) return this.reply(request, refusal)
+    if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
     const isHis = identity !== null && this.store.results(identity.session)?.owner === owner
     if (isHis) this.#housekeeping.heard(identity.session, this.#nowMs)
     this.#propose({ type: 'write', wallMs: this.wallMs, owner, identity, command }, request)
@@ -399,15 +369,17 @@ export class QuorumHost extends OutboxHost {
       case 'change-pending': // a group's members never change
       case 'not-one-change':
         return this.#reject(id, this.#notLeader())
-      case 'overloaded': {
-        const message = `${this.chain}: too many writes wait for their commit; try again later`
-        return this.#reject(id, failure('OVERLOADED', message))
-      }
+      case 'overloaded':
+        return this.#reject(id, this.#overloaded())
       case 'too-large':
         return this.#reject(id, failure('TOO_LARGE', `${this.chain}: the command is too large for one entry`))
       default:
         return unreachable(reason)
     }
+  }
+
+  #overloaded(): Failure {
+    return failure('OVERLOADED', `${this.chain}: too many writes wait for their commit; try again later`)
   }
 
   #notServing(): Failure {
@@ -430,17 +402,24 @@ export class QuorumHost extends OutboxHost {
     for (const { term, index, command } of entries) {
       const at = { epoch: asEpoch(term), seq: asSeq(index) }
       const decoded = command === null ? null : decodeCommand(command)
-      const { entry, answer } = applied(this.store, at, decoded, this)
-      this.store.apply(entry)
-      if (decoded !== null && decoded.type !== 'write') this.#housekeeping.done()
-      if (entry.sessions?.opens) this.#housekeeping.heard(index as number as SessionId, this.#nowMs)
-      const waiter = this.#waiters.get(index)
-      if (waiter === undefined) continue
-      // All waiting requests belong to this term: they fail when it ends.
-      this.#waiters.delete(index)
-      this.#writes++
-      if (answer !== null) this.reply(waiter, answer)
+      const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
+      this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
     }
+  }
+
+  #apply(at: Position, command: QuorumCommand | null): void {
+    // The state of the leader may have replaced the store while this command has waited.
+    if (this.#failed || at.seq <= this.store.meta.applied.seq) return
+    const { entry, answer } = applied(this.store, at, command, this)
+    this.store.apply(entry)
+    if (command !== null && command.type !== 'write') this.#housekeeping.done()
+    if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
+    const waiter = this.#waiters.get(at.seq)
+    if (waiter === undefined) return
+    // All waiting requests belong to this term: they fail when it ends.
+    this.#waiters.delete(at.seq)
+    this.#writes++
+    if (answer !== null) this.reply(waiter, answer)
   }
 
   // What the core wants.
@@ -459,7 +438,7 @@ export class QuorumHost extends OutboxHost {
       if (asker !== null) this.#waiters.set(index, asker)
     },
     rejected: (id, reason) => this.#onRejected(id, reason),
-    readReady: (id) => this.#reads.onReady(id),
+    readReady: (id) => this.committed.run(() => this.#reads.onReady(id), { mayBeLong: false }),
     readRefused: (id) => this.#reads.onRefused(id),
     roleChanged: (role, term, leader) => this.#onRole(role, term, leader),
     restore: ({ meta, body }) => {
@@ -484,9 +463,3 @@ export class QuorumHost extends OutboxHost {
     if (leader !== null && this.#group !== null) this.#config = ledBy(this.#group, leader, epochOf(term))
   }
 }
-
-/**
- * The store may be on the disk before the term of its content. This member did not vote in that term then.
- */
-const atLeast = (hardState: StoredRaft['hardState'], { lastTerm }: SnapshotMeta): StoredRaft['hardState'] =>
-  hardState.term >= lastTerm ? hardState : { term: asTerm(lastTerm), votedFor: null }

@@ -23,6 +23,7 @@ import { ReadRounds, type WaitingRead } from './read-rounds.ts'
 interface ReadingHost {
   readonly raft: Raft | null
   readonly store: DeferredStore
+  readonly committed: { readonly count: number }
   readonly limits: ChainLimits
   readonly config: ChainConfig | null
   readonly procedures: Procedures
@@ -85,6 +86,7 @@ export class QuorumReads {
       case 'bounded-versions': // nothing that is not committed is ever shown
         return atLeast <= store.meta.applied.seq
       case 'bounded-age':
+        if (this.#quorumHost.committed.count > 0) return false
         return (
           atLeast <= store.meta.applied.seq && heardAtMs !== null && nowMs - heardAtMs <= consistency.maxAgeMs
         )
@@ -96,6 +98,8 @@ export class QuorumReads {
   /** Whether it leads under its lease, and knows what earlier leaders have committed (Raft §8). */
   #leads(): boolean {
     const { raft, nowMs, leaseUntilMs } = this.#quorumHost
+    // A follower may have shown what has committed and still waits here.
+    if (this.#quorumHost.committed.count > 0) return false
     return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
   }
 

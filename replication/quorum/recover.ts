@@ -1,0 +1,47 @@
+/** Reads what a member of a quorum has on its disk. */
+import type { LogRecord } from '../../chain/events.ts'
+import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
+import { asTerm } from '../../coordinator/raft/ids.ts'
+import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
+import { RaftStorage, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
+import type { HostedReplica } from '../../runtime/server/replica-host.ts'
+import type { QuorumLog } from './quorum-log.ts'
+import { metaOf } from './store-snapshot.ts'
+
+export interface Recovered {
+  readonly storage: RaftStorage
+  readonly stored: StoredRaft
+}
+
+export function recover(
+  { chain, store }: Pick<HostedReplica, 'chain' | 'store'>,
+  log: QuorumLog,
+  records: readonly LogRecord[],
+): Recovered {
+  const found = log.read(records)
+  const torso = store.meta.receivingSnapshot
+  if (torso) {
+    // The log that followed the old state is not enough. A quorum without this member has the leader's
+    // state.
+    store.clear()
+    store.setMeta({ receivingSnapshot: false })
+  }
+  const state = metaOf(store)
+  const recovered = RaftStorage.recover({
+    log,
+    where: `the log of ${chain}`,
+    records: torso ? found.filter(({ type }) => type === RECORD_TYPES['hard-state']) : found,
+    snapshot: state,
+  })
+  if (torso) log.forget()
+  return recovered
+}
+
+/**
+ * The store may be on the disk before the term of its content. This member did not vote in that term then.
+ */
+export const atLeast = (
+  hardState: StoredRaft['hardState'],
+  { lastTerm }: SnapshotMeta,
+): StoredRaft['hardState'] =>
+  hardState.term >= lastTerm ? hardState : { term: asTerm(lastTerm), votedFor: null }
