@@ -32,6 +32,8 @@ const LOOKED_AT_MIN = 1024
  * thousand at once would keep the server from everything else.
  */
 const LOOKED_AT_IN_TURN = 2048
+/** In these bounds, so many writes of a large entry count as one more entry. */
+const WRITES_PER_ENTRY = 8
 
 export function onChanges(
   replica: Replica,
@@ -147,8 +149,9 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
   let next = after
   let move: FeedMove | null = null
   const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (waitingChanges.length + 1)))
-  const end = Math.min(log.commit.seq, after.seq + share)
-  while (next.seq < end && changes.length < command.limit && bytes < limits.changesPageBytes) {
+  let lookedAt = 0
+  while (next.seq < log.commit.seq && lookedAt < share) {
+    if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
     const entry = log.entryAt((next.seq + 1) as Seq)
     if (entry === null) break
     const { epoch } = entry
@@ -159,6 +162,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
       break
     }
     next = { epoch, seq: entry.seq }
+    lookedAt += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
     if (move !== null) break
     if (entry.copied !== undefined) continue
     const seq = versionOf(entry)
@@ -169,7 +173,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
       bytes += key.length + (value?.length ?? 0)
     }
   }
-  replica.changesLookedAt += next.seq - after.seq
+  replica.changesLookedAt += lookedAt
   return { type: 'changes', changes, next, ...(move !== null && { move }) }
 }
 

@@ -5,6 +5,7 @@ import type { Principal } from '../../protocol/access.ts'
 import { Channels, messageBytes } from '../../runtime/doors/redis/channels.ts'
 import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
 import type { RedisSession } from '../../runtime/doors/redis/session.ts'
+import { handScheduler } from '../support/scheduler.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -41,7 +42,7 @@ test('patterns that need many steps match what they should', () => {
 
 describe('subscriptions', () => {
   test('of one user leave room for those of others', () => {
-    const channels = new Channels(() => {})
+    const channels = new Channels(() => {}, handScheduler().scheduler)
     const fill = (name: string): number => {
       for (let count = 0; count < 10_000; count++)
         try {
@@ -57,18 +58,18 @@ describe('subscriptions', () => {
   })
 
   test('are given back when the connection ends', () => {
-    const channels = new Channels(() => {})
+    const channels = new Channels(() => {}, handScheduler().scheduler)
     for (let i = 0; i < 3000; i++) {
       const session = sessionOf('ann')
       channels.subscribe(session, 'patterns', 'x'.repeat(1000))
       channels.subscribe(session, 'patterns', 'x'.repeat(1000))
       channels.forget(session)
     }
-    expect(channels.names(sessionOf('ann'), 'patterns')).toEqual([])
+    expect([...channels.names(sessionOf('ann'), 'patterns')]).toEqual([])
   })
 
   test('a further one costs no look at all the others', () => {
-    const channels = new Channels(() => {})
+    const channels = new Channels(() => {}, handScheduler().scheduler)
     const session = sessionOf('ann')
     const startsWith = vi.spyOn(String.prototype, 'startsWith')
     for (let i = 0; i < 1000; i++) channels.subscribe(session, 'channels', `news-${i}`)
@@ -78,7 +79,7 @@ describe('subscriptions', () => {
   })
 
   test('keyspace events are wanted for as long as somebody listens to them', () => {
-    const channels = new Channels(() => {})
+    const channels = new Channels(() => {}, handScheduler().scheduler)
     const [ann, bob] = [sessionOf('ann'), sessionOf('bob')]
     for (const session of [ann, bob]) channels.subscribe(session, 'patterns', '__key*')
     channels.forget(ann)
@@ -88,7 +89,7 @@ describe('subscriptions', () => {
   })
 
   test('names that are longer than any key are refused', () => {
-    const channels = new Channels(() => {})
+    const channels = new Channels(() => {}, handScheduler().scheduler)
     const name = 'x'.repeat(5000)
     expect(() => channels.subscribe(sessionOf('ann'), 'channels', name)).toThrow('more than')
     expect(() => messageBytes('channels', name, new Uint8Array(0))).toThrow('more than')

@@ -88,7 +88,7 @@ test('a reply within a script has a bound', async () => {
   )
 })
 
-test('a command may have more arguments or findings than fit on the stack', () => {
+test('a command with more arguments or findings than fit on the stack is refused for its cost', () => {
   const [MANY, born] = [130_000, asSeq(1)]
   const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
   const [root, item] = [
@@ -105,8 +105,8 @@ test('a command may have more arguments or findings than fit on the stack', () =
     const args = Args.of(words)
     COMMANDS.get(args.text(0))?.run?.(new Space(state, 0, null, host), args, new ReplyWriter())
   }
-  expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).not.toThrow()
-  expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).not.toThrow()
+  expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).toThrow(TOO_MUCH)
+  expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
   expect(run(['lrem', 'list', '0', 'x'])).toThrow(TOO_MUCH)
 })
 

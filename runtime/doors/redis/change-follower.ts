@@ -32,6 +32,8 @@ import type { Topology } from './topology.ts'
 export interface ChangeListener {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
+  /** The steps that one change can cost, for all clients together. Absent: few. */
+  readonly fanOut?: number
   /** Receives committed changes. Those of one key come in their order. */
   onChanges(items: readonly FeedItem[]): void
   /** Some changes will never be passed on: of this chain, or of any chain if it is null. */
@@ -69,6 +71,8 @@ const BEGIN_MS = 2_000
 const LINGER_MS = 5_000
 /** Changes that are passed on in one piece. */
 const BATCH = 100
+/** A batch is smaller where it could cost the listeners more steps than this. */
+const BATCH_STEPS = 20_000
 const ALL = asKey('')
 /** Hardly any key follows this one, so the page of a probe is empty. */
 const LAST_KEY = asKey('\xff'.repeat(16))
@@ -331,8 +335,12 @@ export class ChangeFollower {
 
   #passBatch(feed: ChangeFeed, first: FeedItem): void {
     const items = [first]
-    for (let item = feed.take(); item !== null; item = items.length < BATCH ? feed.take() : null)
+    const countMax = Math.min(BATCH, ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut))
+    while (items.length < countMax) {
+      const item = feed.take()
+      if (item === null) break
       items.push(item)
+    }
     for (const { change } of items) this.#pass(slotOf(change.key), change.seq)
     for (const listener of this.listeners) listener.onChanges(items)
   }

@@ -105,7 +105,7 @@ export class Door implements ConnectionDoor {
     this.store = options.store
     this.topology = new Topology(options.store)
     this.access = options.access ?? OPEN_ACCESS
-    this.channels = new Channels((body) => options.store.tellOthers(body))
+    this.channels = new Channels((body) => options.store.tellOthers(body), options.store.scheduler)
     this.proxies = options.proxies ?? false
     this.changes = new ChangeFollower(this)
     this.events = new KeyspaceEvents(this)

@@ -23,11 +23,11 @@ export function runCommand(space: Space, request: Request, reply: ReplyWriter): 
   }
 }
 
-/** Arguments that are read in the time that it takes to find an item. */
-const ARGUMENTS_PER_LOOKUP = 4
+/** Arguments that are read for one unit of a program's cost. */
+const ARGUMENTS_PER_UNIT = 4
 
 function runOn(space: Space, { command, args }: Request, reply: ReplyWriter): void {
-  space.spend(args.count / ARGUMENTS_PER_LOOKUP)
+  space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
   // The keys of a script count when its commands read them.

@@ -4,9 +4,11 @@ import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../
 import type { Expiry, Mutation, Versioned } from '../../../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
+import { PIECE_MS_MAX } from '../../server/scheduler.ts'
 import { inStore } from './faults.ts'
 import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
+import { PieceClock } from './piece-clock.ts'
 import type { ProgramHost } from './program-host.ts'
 import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
 import type { Reach } from './script-keys.ts'
@@ -25,26 +27,36 @@ const PARTS_PER_PAGE = 256
 const COPIED_MAX = 10_000
 
 /**
- * What one program may cost, in lookups of an item. Everybody else waits meanwhile, for about a second at
- * most. A bound for each command would not do, because a program can have thousands of commands.
+ * The most that one program may cost. The unit is about a microsecond of CPU time, and everybody else waits
+ * meanwhile. A bound for each command would not do, because a program can have thousands of commands.
  */
-const COST_MAX = 600_000
-/** An item that a walk passes costs so many lookups. */
-const COST_OF_WALKED = 3
-/** Bytes of a value that are read in the time that it takes to find an item. */
-const BYTES_PER_LOOKUP = 256
-/** A published message costs so many lookups, because all servers and subscribers get it. */
-const COST_OF_MESSAGE = 60
-/** A millisecond of a script costs so many lookups. */
+const COST_MAX = 128_000
+const COST_OF_KEY = 2
+/** A part of a collection has a longer key, which has to be put together. */
+const COST_OF_PART = 3
+/** A change is also logged, sent and applied. */
+const COST_OF_CHANGE = 3
+/** The cost of an item that a walk passes. */
+const COST_OF_WALKED = 1.2
+/** The cost of a page of a walk, besides its items. */
+const COST_OF_PAGE = 8
+/** Bytes that are calculated with, one at a time, for one unit. */
+const CALCULATED_PER_UNIT = 256
+/** Bytes of keys and values that are copied for one unit. */
+const BYTES_PER_UNIT = 1024
+/** All servers and subscribers get a published message. */
+const COST_OF_MESSAGE = 12
 const COST_OF_SCRIPT_MS = 1000
-/** A walk looks at all changed items. This number of them costs one lookup. */
-const CHANGED_PER_LOOKUP = 32
+/** A walk looks at all changed items. This number of them costs one unit. */
+const CHANGED_PER_UNIT = 32
 /**
- * A page of a walk can take far longer than it counts: the head looks at all changes of the collection that
- * have not committed, and the store sorts very long keys. So walks also have a bound on the processor's
- * time, which is only measured after a while.
+ * Work can take far longer than it counts: the head looks at all changes of a collection that have not
+ * committed, and the store may have to wait for its disk. So a program that only one replica runs also has a
+ * bound on its CPU time. It is generous, so that on an ordinary machine the count decides.
  */
-const [WALL_MS_BEFORE_CPU, CPU_MS_MAX] = [250, 1000]
+const CPU_MS_MAX = 3 * PIECE_MS_MAX
+/** The clock is read at each page of a walk, and after this much of other work. */
+const COST_BETWEEN_LOOKS = 2000
 
 type Item = Versioned & { readonly key: Key }
 
@@ -69,8 +81,8 @@ export class Space {
   #scriptTime: TimeBudget | null = null
   #draws = 0
   #cost = 0
-  #firstPageAtMs: number | null = null
-  #firstCpuMs: number | null = null
+  #looksAtCost = COST_BETWEEN_LOOKS
+  #clock: PieceClock | null = null
 
   /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
   constructor(
@@ -118,37 +130,40 @@ export class Space {
     return mixed(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
-  /** Work so far, in lookups. */
+  /** The work so far, in the unit of `COST_MAX`. */
   get cost(): number {
     return this.#cost
   }
 
-  /** @throws {ProgramStopped} the program has taken too long since its first page. */
+  /** @throws {ProgramStopped} the program has taken too long. */
   #lookAtTime(): void {
-    const { ports } = this.host
-    const nowMs = ports.timers.nowMs()
-    this.#firstPageAtMs ??= nowMs
-    if (nowMs - this.#firstPageAtMs < WALL_MS_BEFORE_CPU) return
-    const cpuMs = ports.cpuMs()
-    this.#firstCpuMs ??= cpuMs
-    if (cpuMs - this.#firstCpuMs > CPU_MS_MAX) this.spend(Number.POSITIVE_INFINITY)
+    this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
+    if (this.#state.isRepeated || this.#host === null) return
+    this.#clock ??= new PieceClock(this.#host.ports, CPU_MS_MAX)
+    if (this.#clock.isOver) this.spend(Number.POSITIVE_INFINITY)
   }
 
-  /** Counts work. @throws {ProgramStopped} the whole program has done too much. */
-  spend(lookups: number): void {
-    this.#cost += lookups
+  /** Counts work, in the unit of `COST_MAX`. @throws {ProgramStopped} the whole program has done too much. */
+  spend(cost: number): void {
+    this.#cost += cost
     if (this.#cost > COST_MAX)
       throw new ProgramStopped('ERR this request reads too much at once; no key was changed')
+    if (this.#cost > this.#looksAtCost) this.#lookAtTime()
   }
 
   /** Counts work on so many bytes. @throws {ProgramStopped} the whole program has done too much. */
   spendBytes(bytes: number): void {
-    this.spend(Math.floor(bytes / BYTES_PER_LOOKUP))
+    this.spend(Math.floor(bytes / BYTES_PER_UNIT))
+  }
+
+  /** Counts a calculation that looks at each of so many bytes. */
+  spendOnEachByte(bytes: number): void {
+    this.spend(bytes / CALCULATED_PER_UNIT)
   }
 
   /** Counts work on one item of so many bytes. */
-  spendOnItem(bytes: number): void {
-    this.spend(1 + Math.floor(bytes / BYTES_PER_LOOKUP))
+  spendOnItem(bytes: number, cost = 1): void {
+    this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
   }
 
   /** @throws {ProgramStopped} the program publishes too much. */
@@ -175,7 +190,7 @@ export class Space {
   }
 
   #change(key: Key, now: Versioned | null | undefined): void {
-    this.spendOnItem(key.length + (now?.value.length ?? 0))
+    this.spendOnItem(key.length + (now?.value.length ?? 0), COST_OF_CHANGE)
     this.#before.push({ key, item: this.#changed.get(key) })
     if (now === undefined) this.#changed.delete(key)
     else this.#changed.set(key, now)
@@ -190,7 +205,7 @@ export class Space {
   item(key: Key): Versioned | null {
     const changed = this.#changed.get(key)
     const item = changed === undefined ? this.#stored(key) : changed
-    this.spendOnItem(key.length + (item?.value.length ?? 0))
+    this.spendOnItem(key.length + (item?.value.length ?? 0), isReserved(key) ? COST_OF_PART : COST_OF_KEY)
     return item
   }
 
@@ -254,7 +269,7 @@ export class Space {
 
   /** Leaves out the changed parts of a collection that has ended. The head deletes those that are stored. */
   forgetParts(prefix: Key): void {
-    this.spend(this.#changed.size / CHANGED_PER_LOOKUP)
+    this.spend(this.#changed.size / CHANGED_PER_UNIT)
     for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
   }
 
@@ -277,13 +292,13 @@ export class Space {
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
-      if (!this.#state.isRepeated) this.#lookAtTime()
+      this.#lookAtTime()
       const changed = [...this.#changed.keys()].filter(
         (key) => key.startsWith(prefix) && (from === null || key > from),
       )
       const page = { prefix, after: from, limit: limit + changed.length }
       const stored = inStore(() => this.#state.newestFrom(page))
-      this.spend(1 + this.#changed.size / CHANGED_PER_LOOKUP + COST_OF_WALKED * stored.length)
+      this.spend(COST_OF_PAGE + this.#changed.size / CHANGED_PER_UNIT + COST_OF_WALKED * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (changed.length === 0) return stored
       const last = stored.at(-1)?.key ?? null

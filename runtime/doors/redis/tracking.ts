@@ -75,6 +75,12 @@ export class Tracking implements ChangeListener {
     return this.#clients.size > 0
   }
 
+  get fanOut(): number {
+    let steps = this.#clients.size
+    for (const { tracking } of this.#broadcasts) steps += tracking?.prefixes.length ?? 0
+    return steps
+  }
+
   /**
    * Begins or goes on to tell a connection of changes.
    *

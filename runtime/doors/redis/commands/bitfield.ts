@@ -93,9 +93,13 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
   return isSigned ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number)
 }
 
+/** Bits that are read and written for one unit of a program's cost. */
+const BITS_PER_UNIT = 6
+
 /** Does the steps in their order, each on what those before it have left. */
 const bitField: Run = (space, args, reply) => {
   const steps = stepsOf(args)
+  for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
   const key = keyAt(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))

@@ -62,6 +62,7 @@ const bitCount: Run = (space, args, reply) => {
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) syntaxError()
   const { first, last } = rangeOf(args, 2, value.length)
+  space.spendOnEachByte(Math.max(0, last - first) / 8)
   let count = 0
   for (let at = first; at <= last; ) {
     if (at % 8 === 0 && at + 7 <= last) {
@@ -104,7 +105,7 @@ const bitOperation: Run = (space, args, reply) => {
   const sources: Uint8Array[] = []
   for (let i = 3; i < args.count; i++) sources.push(space.get(keyAt(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
-  space.spendBytes(length * sources.length)
+  space.spendOnEachByte(length * sources.length)
   const result = new Uint8Array(length)
   for (let at = 0; at < length; at++) {
     let byte = sources[0]?.[at] ?? 0

@@ -5,6 +5,7 @@ import type { Kind } from '../client-state.ts'
 import type { Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
 import { mayHear, mayPublish, mayStaySubscribed } from '../permissions.ts'
+import { PieceClock } from '../piece-clock.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
@@ -13,6 +14,7 @@ import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
 const SUBSCRIPTIONS_MAX = 10_000
+const TOO_MANY_TO_SHOW = 'ERR there are too many subscriptions to look at them in one request'
 
 function confirm(
   session: RedisSession,
@@ -31,12 +33,21 @@ function confirm(
 function subscribe(name: string, kind: Kind): SessionCommand {
   const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
     const { door, subscriptions } = session
-    for (const channel of args.texts(1)) {
-      if (kind === 'shardChannels') checkShard(door, channel)
-      if (subscriptions[kind].size >= SUBSCRIPTIONS_MAX && !subscriptions[kind].has(channel))
-        throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
-      door.channels.subscribe(session, kind, channel)
-      confirm(session, name, channel, kind, reply)
+    const added: string[] = []
+    try {
+      for (const channel of args.texts(1)) {
+        if (kind === 'shardChannels') checkShard(door, channel)
+        const isNew = !subscriptions[kind].has(channel)
+        if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
+          throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
+        door.channels.subscribe(session, kind, channel)
+        if (isNew) added.push(channel)
+        confirm(session, name, channel, kind, reply)
+      }
+    } catch (error) {
+      // The error replaces all confirmations, so the client does not expect messages of these channels.
+      for (const channel of added) door.channels.unsubscribe(session, kind, channel)
+      throw error
     }
   }
   return {
@@ -84,14 +95,21 @@ const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean
   principal !== null && mayHear(principal, kind, name)
 
 /** Names that have subscribers at this port, if the user may subscribe to them, too. */
-const heardBy = (session: RedisSession, kind: Kind): string[] =>
-  session.door.channels.names(session, kind).filter((name) => mayKnow(session, kind, name))
+function heardBy(session: RedisSession, kind: Kind, pattern = '*'): string[] {
+  const clock = new PieceClock(session.door.ports)
+  const names: string[] = []
+  for (const name of session.door.channels.names(session, kind)) {
+    if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
+    if (mayKnow(session, kind, name) && (pattern === '*' || matchesGlob(pattern, name))) names.push(name)
+  }
+  return names
+}
 
 const listed = (kind: Kind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply) => {
     const pattern = args.count > 2 ? patternAt(args, 2) : '*'
-    reply.texts(heardBy(session, kind).filter((name) => matchesGlob(pattern, name)))
+    reply.texts(heardBy(session, kind, pattern))
   },
 })
 
@@ -99,8 +117,10 @@ const counted = (kind: Kind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply) => {
     const names = args.texts(2)
+    const clock = new PieceClock(session.door.ports)
     reply.array(2 * names.length)
     for (const name of names) {
+      if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
       reply.text(name)
       reply.integer(mayKnow(session, kind, name) ? session.door.channels.count(session, kind, name) : 0)
     }
@@ -132,6 +152,17 @@ const publishLater =
     reply.integer(0)
   }
 
+const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
+  serve: ({ door }, args, reply, mayWait) => {
+    if (kind === 'shardChannels') checkShard(door, args.text(1))
+    const body = messageBytes(kind, args.text(1), args.bytes(2))
+    const delivered = mayWait ? door.channels.publishSlowly(body) : null
+    if (delivered === null) return reply.integer(door.channels.publish(body))
+    return delivered.then((count) => (later: ReplyWriter) => later.integer(count))
+  },
+  run: publishLater(kind),
+})
+
 const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
 
 export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
@@ -145,19 +176,13 @@ export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
     ...PUBLISH,
     name: 'publish',
     summary: 'Sends a message to all subscribers of a channel.',
-    serve: ({ door }, args, reply) =>
-      reply.integer(door.channels.publish(messageBytes('channels', args.text(1), args.bytes(2)))),
-    run: publishLater('channels'),
+    ...publishing('channels'),
   },
   {
     ...PUBLISH,
     name: 'spublish',
     summary: 'Sends a message to all subscribers at the chain of the channel.',
-    serve: ({ door }, args, reply) => {
-      checkShard(door, args.text(1))
-      reply.integer(door.channels.publish(messageBytes('shardChannels', args.text(1), args.bytes(2))))
-    },
-    run: publishLater('shardChannels'),
+    ...publishing('shardChannels'),
   },
   {
     ...container('pubsub', PUBSUB),

@@ -1,6 +1,6 @@
 /** COMMAND, by which clients learn about the commands of this server. */
 import { type Command, keysOf, takes } from '../command.ts'
-import { matchesGlob } from '../glob.ts'
+import { matchesGlob, patternAt } from '../glob.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
@@ -62,7 +62,8 @@ const list: Serve = ({ door }, args, reply) => {
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
     if (filter === undefined) syntaxError()
-    shown = shown.filter((command) => filter(command, args.lower(4)))
+    const value = patternAt(args, 4).toLowerCase()
+    shown = shown.filter((command) => filter(command, value))
   }
   reply.texts(shown.map(({ name }) => name))
 }

@@ -21,6 +21,9 @@ const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
 /** Most bytes of a payload and of its unpacked strings together. The largest value always fits. */
 const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
 
+/** The cost of writing one member, besides that of reading it. */
+const COST_OF_DUMPED = 2
+
 const dump: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const found = space.item(key)
@@ -29,8 +32,11 @@ const dump: Run = (space, args, reply) => {
   const writer = new DumpWriter(type)
   const collection = type === 'string' ? null : collectionAt(space, key, type)
   if (collection === null) writer.string(found.value)
-  else writeMembers(collection, writer)
-  space.spendBytes(writer.length) // the checksum
+  else {
+    space.spend(collection.size * COST_OF_DUMPED)
+    writeMembers(collection, writer)
+  }
+  space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
@@ -87,7 +93,7 @@ const restore: Run = (space, args, reply) => {
     bytes += more
     if (bytes > PAYLOAD_BYTES_MAX)
       throw new ReplyError('ERR this payload is too large to be restored at once')
-    space.spendBytes(more)
+    space.spendOnEachByte(more)
   }
   try {
     putValue(space, key, readDump(Buffer.from(args.bytes(3)), charge))

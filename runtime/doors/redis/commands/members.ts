@@ -115,7 +115,7 @@ export const scan =
       last = place
       seen++
       seenBytes += name.length + value.length
-      space.spendBytes((pattern?.length ?? 0) * name.length)
+      space.spendOnEachByte((pattern?.length ?? 0) * name.length)
       if (pattern !== null && !matchesGlob(pattern, name)) continue
       shown.push(name)
       if (bytes !== undefined) shown.push(bytes(value))

@@ -23,7 +23,7 @@ import {
 import { integer, toInt64 } from '../numbers.ts'
 import { maySee } from '../permissions.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
+import { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
@@ -50,19 +50,24 @@ async function firstOf(scan: AsyncIterable<Scanned>, count: number): Promise<Fou
 
 async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
-  const found: string[] = []
-  let bytes = 0
+  // The reply is written bit by bit, because a million keys are too many for one piece.
+  const found = new ReplyWriter(256)
+  let [count, bytes] = [0, 0]
   for await (const { key } of databaseKeys(session, {
     slots: shownSlots(session),
     prefix: prefixOf(pattern),
   })) {
     const name = nameOf(session, key)
     if (!matchesGlob(pattern, name) || !maySee(session.principal, key)) continue
-    found.push(name)
+    found.text(name)
+    count++
     bytes += key.length + 16
     if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
   }
-  return (reply) => reply.texts(found)
+  return (reply) => {
+    reply.array(count)
+    if (count > 0) reply.relay(found.written)
+  }
 }
 
 interface ScanOptions {

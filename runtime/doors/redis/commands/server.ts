@@ -1,4 +1,4 @@
-import { matchesGlob } from '../glob.ts'
+import { matchesGlob, patternAt } from '../glob.ts'
 import { eventClasses } from '../keyspace-events.ts'
 import { toFloat } from '../numbers.ts'
 import { ReplyError } from '../reply-error.ts'
@@ -9,6 +9,8 @@ import { REDIS_VERSION } from '../settings.ts'
 import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
 import { asMaster, asReplica, informationOf, informLater } from './information.ts'
 
+/** Each pattern is compared with every setting. */
+const PATTERNS_MAX = 256
 const NO_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 
@@ -16,7 +18,9 @@ const CONFIG: Subcommands = {
   get: {
     arity: -3,
     serve: ({ door }, args, reply) => {
-      const patterns = args.texts(2).map((pattern) => pattern.toLowerCase())
+      if (args.count - 2 > PATTERNS_MAX)
+        throw new ReplyError(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`)
+      const patterns = args.texts(2).map((_, i) => patternAt(args, 2 + i).toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
       reply.fields(Object.fromEntries([...door.settings].filter(([name]) => isWanted(name))))
     },

@@ -99,6 +99,9 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
     a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1,
   )
 
+/** The cost of sorting and showing one member of the result. */
+const COST_OF_SORTED = 2
+
 /** Combines the sorted sets whose number stands at `at`. Plain sets are allowed among them. */
 function combineSorted(
   space: Space,
@@ -109,7 +112,9 @@ function combineSorted(
   const found = keys.map((key) => collectionAt(space, key, 'zset', 'set'))
   const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
   const sources = found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 }))
-  return { scores: combine(operation, sources, options.aggregate), options }
+  const scores = combine(operation, sources, options.aggregate)
+  space.spend(scores.size * COST_OF_SORTED)
+  return { scores, options }
 }
 
 const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
@@ -164,7 +169,12 @@ const plain = (name: string, operation: Operation, arity = -2): Command => ({
   group: 'set',
   keys: ALL_KEYS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
-  run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
+  run: (space, args, reply) => {
+    if (args.count > 2) return reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()])
+    // The members of one set are all different. A map of them would take as long as reading them.
+    const members = collectionAt(space, keyAt(args, 1), 'set')?.members() ?? []
+    reply.textSet(Array.from(members, ({ name }) => name))
+  },
 })
 
 /** Makes SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */

@@ -75,6 +75,7 @@ const reading = (name: string, form: Omit<Form, 'source'> = {}): Command => ({
   summary: 'Reads a range of members.',
   run: (space, args, reply) => {
     const { query, found } = membersOf(space, args, { ...form, source: 1 })
+    if (query.withScores) space.spend(found.length) // a score takes about as long to print as to find
     showMembers(found, reply, query)
   },
 })

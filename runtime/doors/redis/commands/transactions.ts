@@ -3,6 +3,7 @@ import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../../../protocol/lim
 import { ALL_KEYS, fullName, keysFrom, type Request, type Run } from '../command.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
 import { refusalOf } from '../permissions.ts'
+import { PieceClock } from '../piece-clock.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
@@ -10,6 +11,7 @@ import type { Done, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { isTracked } from '../tracking.ts'
 
+const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /** Reads the version of each key at a replica; 0: the key is absent. Only `watch` sees this reply. */
@@ -76,6 +78,7 @@ function showAll(
   reply.array(calls.length)
   const begun = reply.length
   const loading = new TimeBudget(session.door.ports.scriptTimer)
+  const clock = new PieceClock(session.door.ports)
   let shown = 0
   for (const { command, args } of calls)
     session.door.answer(reply, () => {
@@ -83,6 +86,7 @@ function showAll(
       if (command.serve === undefined) done.show(shown++, reply)
       else if (reply.length - begun > LIMITS.outputBytesMax)
         throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
+      else if (clock.isOver) throw new ReplyError(TOO_LONG)
       else command.serve(session, args, reply, false)
     })
   session.caching = null
