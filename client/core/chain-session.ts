@@ -50,6 +50,13 @@ export class ChainSession<Request> {
     return this.#next - this.#answeredBelow < this.#windowMax
   }
 
+  /**
+   * Whether a request with this number is about to fill the window with later ones that have been answered.
+   */
+  isHeldUpBy(requestNumber: RequestNumber): boolean {
+    return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
+  }
+
   takeNumber(): RequestNumber {
     return asRequestNumber(this.#next++)
   }

@@ -136,8 +136,9 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
     request.requestNumber = session.takeNumber()
   }
   if (request.requestNumber !== null && !request.settles) {
-    if (!allBefore(request, isNumberedBefore)) {
-      // An earlier write has lost its number, so this one needs a new number, too, behind that one's.
+    // It needs a new number behind that of an earlier write which has lost its own. It also takes a new one
+    // if it has waited so long, for example for a slot that moves, that it would stop all other lanes.
+    if (!allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)) {
       if (!mayHaveHappened(request)) {
         dropIdentity(state, request)
         return dispatchWrite(state, request, out)

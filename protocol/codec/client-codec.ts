@@ -18,6 +18,7 @@ import {
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CLIENT_MESSAGES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
+import { SLOT_COUNT } from '../slots.ts'
 import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
 import {
   readChangesCommand,
@@ -254,6 +255,8 @@ function readIdentity(reader: FieldReader): RequestIdentity | null {
   const requestNumber = readNumber(reader)
   const answeredBelow = readNumber(reader)
   const after = reader.list(readNumber)
+  // A write follows at most one other in each slot.
+  if (after.length > SLOT_COUNT) throw new CodecError(`a write that follows ${after.length} others`)
   if (after.length === 0) return { session: asSessionId(session), requestNumber, answeredBelow }
   return { session: asSessionId(session), requestNumber, answeredBelow, after }
 }

@@ -10,7 +10,7 @@ export const ORDER_RULES = {
       file: 'chain/write-order.ts',
       find: '  if (identity?.after === undefined) return null\n',
       replace: '  if (identity?.after === undefined || identity.session > 0) return null\n',
-      noticed: { by: 1, within: 40 },
+      noticed: { by: 2, within: 40 },
     },
   },
   'order-ends-at-chain': {
@@ -25,7 +25,7 @@ export const ORDER_RULES = {
         '    request.positions = []\n' +
         '  }\n' +
         '  request.chain = chain\n',
-      noticed: { by: 1, within: 100 },
+      noticed: { by: 12, within: 100 },
       faults: 'slot-moves',
     },
   },

@@ -116,6 +116,21 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     sent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })
 
+  test('a write that is parked for long takes a new number, so that the window stays open for other lanes', () => {
+    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
+    driver.put()
+    driver.take()
+    for (let i = 0; i < 3; i++) {
+      driver.put('other')
+      driver.written(200 + i)
+    }
+    driver.write({ type: 'delete', key: asKey('other'), condition: null })
+    driver.after(1_000)
+    driver.after(20)
+    answer(driver, sent(driver, 'n1 settle 100/2')[0], NEVER)
+    sent(driver, 'n1 delete 100/6', 'n1 put 100/7')
+  })
+
   test('5,000 writes wait behind one, and leave in one step', () => {
     const driver = Driver.inSession(map)
     driver.put()
