@@ -142,6 +142,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'runtime/doors/redis/tracking.ts': ['forget everything after {SILENCE_MS} s'],
     'runtime/doors/redis/commands/channels.ts': ['at most {SUBSCRIPTIONS_MAX} subscriptions'],
     'runtime/doors/redis/commands/tracking.ts': ['at most {PREFIXES_MAX} prefixes'],
+    'runtime/doors/redis/lua/time-budget.ts': ['stopped after {SCRIPT_MS_MAX} ms of CPU time'],
     'runtime/doors/redis/glob.ts': ['PUBSUB have at most {PATTERN_BYTES_MAX} bytes'],
     'runtime/doors/redis/settings.ts': [
       'takes {connectionsMax} connections',

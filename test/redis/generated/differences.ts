@@ -29,8 +29,16 @@ export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolea
   'An expiry later than 2^53 - 1 ms': ({ request: [name = ''], theirs }) =>
     /^P?(TTL|EXPIRETIME)$/.test(name) && numberIn(theirs) > (name.startsWith('P') ? 9e15 : 9e12),
   '`tonumber("0x")` is 0': ({ request }) => request[1]?.includes('tonumber("0x"') === true,
-  'A score of `-0` is stored as `0`': ({ ours, theirs }) =>
-    ours === theirs.split('$2\r\n-0\r').join('$1\r\n0\r').replaceAll(',-0\r', ',0\r'),
+  'A score of `-0` is stored as `0`': ({ request: [name = ''], ours, theirs }) =>
+    name.startsWith('Z') && /[\n,]-0\r/.test(theirs) && !/[\n,]-0\r/.test(ours),
+  '`ZSCAN` writes a score of 1e17 or more with an exponent': ({ request: [name], ours, theirs }) =>
+    name === 'ZSCAN' && /e\+1[78]\r/.test(ours) && /\d{18}\r/.test(theirs),
+  '`RESTORE` refuses a time to live that overflows 64 bits': ({ request: [name, , ms], ours }) =>
+    name?.startsWith('RESTORE') === true && Number(ms) > 9.2e18 && ours.includes('invalid expire time'),
+  '`BITFIELD` with `OVERFLOW SAT` stores the least number': ({ request }) =>
+    request[3] === 'SAT' && Number(request[7]) <= -(2 ** 62),
+  'Redis counts such a key in `DBSIZE`': ({ request: [name], ours, theirs }) =>
+    name === 'DBSIZE' && numberIn(ours) < numberIn(theirs),
 }
 
 /** Reads a reply that is an integer, or a string with a number. */

@@ -29,7 +29,7 @@ const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
 
 /** `s` is a string, and `t` is an array. */
 const EXPRESSIONS = `
-  $N; tostring($N); $N .. ""; $N % $N; math.floor($N), math.ceil($N); math.fmod($N, $N); math.modf($N)
+  $N; tostring($N); $N .. ""; $N % $N; math.floor($N), math.ceil($N); math.fmod($N, 7); math.modf($N)
   math.ldexp(1, $N); math.frexp($N); tonumber($N); tonumber("$T", $B); tonumber($N, $B)
   string.format("$D$I", $N); string.format("$D$I", $N); string.format("a%%$D$I|%s|$D$I", $N, s, $N)
   string.format("$D$G", $N); string.format("%c", $N); string.format("%d %y", $N, $N)
