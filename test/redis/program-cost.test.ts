@@ -123,6 +123,22 @@ test.each([
   expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
 })
 
+test('a transaction cannot load scripts without end', async () => {
+  let nowMs = performance.now()
+  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
+  const { scripts } = solo.door.host
+  const keep = scripts.keep.bind(scripts)
+  const slow = vi.spyOn(scripts, 'keep').mockImplementation((...given) => {
+    nowMs += 40
+    return keep(...given)
+  })
+  onTestFinished(() => slow.mockRestore())
+  const loads = Array<string[]>(10).fill(['SCRIPT', 'LOAD', 'return 2'])
+  expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('was stopped')
+  expect(slow).toHaveBeenCalledTimes(3)
+  expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
+})
+
 test('short calls of a long script cannot fill the memory', async () => {
   const [, hash = ''] = (await ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split('\r\n')
   const calls = Array<string[]>(20).fill(['EVALSHA_RO', hash, '1', '{k}set'])

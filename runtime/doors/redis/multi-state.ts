@@ -2,6 +2,7 @@
 import type { Key, Seq } from '../../../protocol/ids.ts'
 import { countedKeyBytes } from '../../../protocol/limits.ts'
 import type { Command, Request } from './command.ts'
+import type { TimeBudget } from './lua/time-budget.ts'
 import { ReplyError } from './reply-error.ts'
 import { LIMITS } from './settings.ts'
 
@@ -13,6 +14,8 @@ const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 export class MultiState<Known extends Command> {
   isOpen = false
+  /** The time that all SCRIPT LOAD of the present EXEC share; null outside of EXEC. */
+  loadTime: TimeBudget | null = null
   /** Whether a command could not be queued. EXEC will then refuse. */
   isSpoilt = false
   calls: Request<Known>[] = []

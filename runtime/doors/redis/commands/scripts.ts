@@ -126,10 +126,10 @@ function evaluation(name: string, find: Find): Command {
 const SCRIPT: Subcommands = {
   load: {
     arity: 3,
-    serve: ({ door, principal }, args, reply) => {
+    serve: ({ door, principal, multi }, args, reply) => {
       const { scripts, ports } = door.host
       const source = args.text(2)
-      scripts.interpreter.load(source, new TimeBudget(ports.scriptTimer))
+      scripts.interpreter.load(source, multi.loadTime ?? new TimeBudget(ports.scriptTimer))
       reply.text(scripts.keep(source, principal === null ? '' : ownerOf(principal)))
     },
   },

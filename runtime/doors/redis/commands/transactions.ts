@@ -77,18 +77,18 @@ function showAll(
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  const loading = new TimeBudget(session.door.ports.scriptTimer)
+  session.multi.loadTime = new TimeBudget(session.door.ports.scriptTimer)
   const clock = new PieceClock(session.door.ports)
   let shown = 0
   for (const { command, args } of calls)
     session.door.answer(reply, () => {
-      if (command.name === 'script') loading.check()
       if (command.serve === undefined) done.show(shown++, reply)
       else if (reply.length - begun > LIMITS.outputBytesMax)
         throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
       else if (clock.isOver) throw new ReplyError(TOO_LONG)
       else command.serve(session, args, reply, false)
     })
+  session.multi.loadTime = null
   session.caching = null
 }
 
