@@ -155,7 +155,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'runtime/server/scheduler.ts': ['runs for {SLICE_MS} ms'],
     'runtime/doors/redis/space.ts': ['take at most {COPIED_MAX} members'],
-    'runtime/server/data-server-options.ts': ['up to a tick ({TICK_MS} ms) late'],
+    'runtime/server/data-server-options.ts': ['looks for such keys every {TICK_MS} ms'],
   },
   'docs/SECURITY.md': {
     'chain/limits.ts': ['{resultBytesMax} GiB in each chain'],
@@ -180,7 +180,6 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'runtime/security/logins.ts': ['At most {PENDING_PER_NETWORK_MAX} logins wait'],
     'runtime/security/user-znode.ts': ['up to {GRANTS_MAX} grants'],
-    'runtime/storage/lmdb/physical-keys.ts': ['A key of more than {SHORT_KEY_BYTES_MAX} bytes'],
     'transport/socket-server.ts': ['{HANDSHAKES_MAX} may be unfinished'],
     'transport/tcp-connection.ts': ['must end within {FRAME_TIMEOUT_MS} s |'],
     'transport/tcp.ts': [

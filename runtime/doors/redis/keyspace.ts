@@ -7,6 +7,7 @@ import { type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { asKey, type ChainId, type Key } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import {
   ALL_SLOTS,
   commonRanges,
@@ -115,6 +116,9 @@ export async function* databaseKeys(session: RedisSession, range: KeyRange): Asy
   }
 }
 
+/** A page after this key is empty, so it does not wait for the head's verdict on expired keys. */
+const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
+
 /**
  * Asks the chains for the number of their keys, which takes no scan. Null: a chain does not know it because
  * of a move, or some keys are of other databases than 0.
@@ -122,14 +126,19 @@ export async function* databaseKeys(session: RedisSession, range: KeyRange): Asy
 export async function totalOfChains(session: RedisSession): Promise<number | null> {
   const { door } = session
   const countIn = async (config: ChainConfig) => {
-    const lastMove = lastMoveOf(config)
-    const command = { type: 'scan', prefix: ALL, after: NUMBERED, limit: 1, lastMove } as const
-    const page = await readPage(door, config.chain, command).catch((error: unknown) => {
-      if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
-      throw asReplyError(door, error)
-    })
-    if (page?.type !== 'page' || (door.proxies && endOfPage(page)?.startsWith(NUMBERED))) return null
-    return page.keyCount ?? null
+    const pageOf = (prefix: Key, after: Key | null) => {
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveOf(config) } as const
+      return readPage(door, config.chain, command).catch((error: unknown) => {
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
+        throw asReplyError(door, error)
+      })
+    }
+    const [page, numbered] = await Promise.all([
+      pageOf(ALL, LAST_KEY),
+      door.proxies ? pageOf(NUMBERED, null) : null,
+    ])
+    const hasOthers = door.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
+    return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
   return sumOf(await Promise.all(chainsOf(door, shownSlots(session)).map(countIn)))
 }

@@ -127,6 +127,9 @@ describe('reaching the disk', () => {
       const writes = Array.from({ length: 1000 }, (_, i) => ({ key: 'k' + i, value, expiresAtWallMs: 0 }))
       store.apply({ epoch: 1, seq: 1, origin: null, writes, sessions: null })
       store.flush()
+      // A second batch makes the first one urgent, so that it is encoded and handed over at once.
+      store.setMeta({})
+      store.flush()
       setImmediate(() => process.exit(3))`
     const words = ['--input-type=module', '--eval', program, join(path, 'store')]
     expect(spawnSync(process.execPath, words, { timeout: 30_000, killSignal: 'SIGKILL' }).status).toBe(3)
