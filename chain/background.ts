@@ -46,11 +46,15 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
 export function workInBackground(replica: Replica, out: Outbox): void {
   if (!isHead(replica) || !replica.serving || endsItsWork(replica)) return
   const { log, background } = replica
+  let hasBegun = false
   for (const [kind, step] of STEPS) {
     const pace = background.paces[kind]
     if (pace.stepsLeft === 0) continue
     while ((pace.uncommitted[0] ?? Infinity) <= log.commit.seq) pace.uncommitted.shift()
     if (pace.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
+    // Ask only once, or a backlog of the first kind would take all the time of the others.
+    if (!hasBegun && out.mayWork?.() === false) return
+    hasBegun = true
     const before = log.last
     pace.isBehind = step(replica, out)
     pace.stepsLeft = pace.isBehind ? pace.stepsLeft - 1 : 0

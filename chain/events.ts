@@ -153,6 +153,11 @@ export interface Outbox {
    * link. After a no, a `flush` follows as soon as it may. Absent: it always may.
    */
   maySend?(to: ServerId): boolean
+  /**
+   * Whether a step of background work may begin now. Other chains use the same event loop. After a no, a
+   * `flush` follows in the next iteration. Absent: it always may.
+   */
+  mayWork?(): boolean
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**

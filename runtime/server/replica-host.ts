@@ -50,7 +50,7 @@ export interface Answers {
 
 /** The parts of a data server that its replicas use directly. */
 export interface HostServer {
-  readonly turn: { touch(hosted: HostedReplica): void }
+  readonly turn: { touch(hosted: HostedReplica): void; readonly hasTime: boolean }
   readonly scheduler: Scheduler
   readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
   /** Takes messages for other servers until the turn ends. */
@@ -125,6 +125,8 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   readonly store: DeferredStore
   protected readonly server: HostServer
   #touched = false
+  /** Whether its background work has had to wait for the next iteration. */
+  #isPostponed = false
   #ticksSinceRead = 0
 
   constructor(options: HostOptions) {
@@ -154,6 +156,10 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
     else if (event.type === 'read' || (event.type === 'message' && event.message.type === 'version-query'))
       this.#ticksSinceRead = 0
     this.run(event)
+    this.#touch()
+  }
+
+  #touch(): void {
     if (this.#touched) return
     this.#touched = true
     this.server.turn.touch(this)
@@ -166,6 +172,13 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   flush(): void {
     this.run({ type: 'flush' })
     this.#touched = false
+    if (this.#isPostponed) this.#touch()
+    this.#isPostponed = false
+  }
+
+  mayWork(): boolean {
+    this.#isPostponed = !this.server.turn.hasTime
+    return !this.#isPostponed
   }
 
   persist(record: LogRecord): void {

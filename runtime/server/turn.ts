@@ -32,12 +32,16 @@ interface TurnParts {
   tidyUp(touched: readonly HostedReplica[]): void
 }
 
+/** No step of background work begins when the replicas have taken this long to end an iteration. */
+const BACKGROUND_MS = 10
+
 export class Turn {
   readonly #parts: TurnParts
   /** The replicas that had events in this turn. */
   #touched: HostedReplica[] = []
   #isScheduled = false
   #isOver = false
+  #flushingSinceMs = 0
 
   constructor(parts: TurnParts) {
     this.#parts = parts
@@ -47,6 +51,15 @@ export class Turn {
   touch(hosted: HostedReplica): void {
     this.#touched.push(hosted)
     this.schedule()
+  }
+
+  /**
+   * Whether a replica that is being flushed may still do background work. One that may not goes first in
+   * the next iteration. This work does not share the scheduler with the clients: a thousand connections would
+   * leave it a thousandth of the time, and could write keys faster than it deletes them.
+   */
+  get hasTime(): boolean {
+    return this.#parts.ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
   }
 
   /** Makes this turn end even if no replica was touched. */
@@ -99,7 +112,8 @@ export class Turn {
 
   /** Lets each replica put what its turn has caused into one message for each neighbour. */
   #replicate(touched: readonly HostedReplica[]): void {
-    const { replicas, shares, reconfigurations } = this.#parts
+    const { replicas, shares, reconfigurations, ports } = this.#parts
+    this.#flushingSinceMs = ports.clock.nowMs()
     for (const hosted of touched) {
       hosted.flush()
       if (hosted instanceof ReplicaHost && hosted.config !== null) reconfigurations.look(hosted.replica)

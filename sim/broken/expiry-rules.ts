@@ -8,7 +8,7 @@ export const EXPIRY_RULES = {
       file: 'chain/expiry-reads.ts',
       find: 'if (expired.length === 0) return false',
       replace: 'if (expired.length >= 0) return false',
-      noticed: { by: 1, within: 60 },
+      noticed: { by: 2, within: 60 },
     },
   },
   'expired-key-hidden': {
@@ -18,7 +18,7 @@ export const EXPIRY_RULES = {
       find: '(key) => replica.store.get(key))',
       replace:
         '(key) => ((replica.store.get(key)?.expiresAtWallMs || Infinity) > replica.wallMs ? replica.store.get(key) : null))',
-      noticed: { by: 1, within: 60 },
+      noticed: { by: 2, within: 60 },
     },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

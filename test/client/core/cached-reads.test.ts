@@ -65,6 +65,17 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
+  test('keeps a key no longer than it has left, whatever prolongs the delegation', () => {
+    const driver = caching()
+    driver.get()
+    driver.answerRead(driver.takeOne(), { delegation: { keyMs: 200, ...delegation } })
+    driver.nowMs += 179
+    fetch(driver, 'other')
+    expect(isCached(driver)).toBe(true)
+    driver.nowMs += 1
+    expect([isCached(driver), isCached(driver, 'other')]).toEqual([false, true])
+  })
+
   test('keeps no answer to an earlier try, because it does not know when that was sent', () => {
     const driver = caching({ limits: { tryTimeoutMs: 100 } })
     driver.get()
