@@ -58,6 +58,7 @@ const LONGER = [
     'moving-data',
     'write-order',
     'idle-client',
+    'proxy-moves',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []
