@@ -42,47 +42,57 @@ async function scanAt(wire: RedisWire): Promise<string[]> {
   return shown
 }
 
-test('proxies show every key and tell every change', () =>
-  withCluster(
-    { servers: 4, replication: 2, chains: 2, coordinators: 1, redis: 'proxy', sessionTimeoutMs: 4000 },
-    async (testing) => {
-      const { cluster } = testing
-      const client = await testing.connect({ timeoutMs: 60_000 })
-      await Promise.all(STAYING.map((key) => client.put(key, 'v')))
-      const ports = PROXIES.map((name) => cluster.redisPort(name))
-      const subscribers = await Promise.all(ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])))
-      const caches = await Promise.all(
-        ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
-      )
-      const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
-      const written: string[] = []
-      let isOver = false
-      const write = async () => {
-        for (let i = 0; !isOver; i++) {
-          await client.put(`written:${i}`, 'v')
-          written.push(`written:${i}`)
+test(
+  'proxies show every key and tell every change',
+  () =>
+    withCluster(
+      { servers: 4, replication: 2, chains: 2, coordinators: 1, redis: 'proxy', sessionTimeoutMs: 4000 },
+      async (testing) => {
+        const { cluster } = testing
+        const client = await testing.connect({ timeoutMs: 60_000 })
+        await Promise.all(STAYING.map((key) => client.put(key, 'v')))
+        const ports = PROXIES.map((name) => cluster.redisPort(name))
+        const subscribers = await Promise.all(
+          ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
+        )
+        const caches = await Promise.all(
+          ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
+        )
+        const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
+        const written: string[] = []
+        let isOver = false
+        const write = async () => {
+          for (let i = 0; !isOver; i++) {
+            await client.put(`written:${i}`, 'v')
+            written.push(`written:${i}`)
+          }
         }
-      }
-      const scan = async () => {
-        for (let i = 0; !isOver; i++) expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STAYING)
-      }
-      const operate = async () => {
-        await run(testing, 'scale', '--chains', '3', '--wait')
-        await run(testing, 'chain', 'drain', 'n2')
-        await run(testing, 'chain', 'drain', 'n2', '--undo')
-        await cluster.process('n4').kill()
-        await run(testing, 'scale', '--chains', '1', '--wait')
-      }
-      const stop = () => {
-        isOver = true
-      }
-      await Promise.all([write(), scan().finally(stop), operate().finally(stop)])
-      const hasAll = (heard: ReadonlySet<string>) => written.every((key) => heard.has(key))
-      await until('all are told', () => subscribers.every(({ wire, heard }) => wire.closed || hasAll(heard)))
-      await until('all caches are told', () => caches.every(({ heard }) => heard.has('_') || hasAll(heard)))
-      for (const wire of wires) expect(await wire.ask('DBSIZE')).toBe(`:${STAYING.length + written.length}\r\n`)
-      expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
-      expect((await client.scan().next()).done).toBe(true)
-      for (const wire of [...wires, ...[...subscribers, ...caches].map((each) => each.wire)]) wire.close()
-    },
-  ), 400_000)
+        const scan = async () => {
+          for (let i = 0; !isOver; i++)
+            expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STAYING)
+        }
+        const operate = async () => {
+          await run(testing, 'scale', '--chains', '3', '--wait')
+          await run(testing, 'chain', 'drain', 'n2')
+          await run(testing, 'chain', 'drain', 'n2', '--undo')
+          await cluster.process('n4').kill()
+          await run(testing, 'scale', '--chains', '1', '--wait')
+        }
+        const stop = () => {
+          isOver = true
+        }
+        await Promise.all([write(), scan().finally(stop), operate().finally(stop)])
+        const hasAll = (heard: ReadonlySet<string>) => written.every((key) => heard.has(key))
+        await until('all are told', () =>
+          subscribers.every(({ wire, heard }) => wire.closed || hasAll(heard)),
+        )
+        await until('all caches are told', () => caches.every(({ heard }) => heard.has('_') || hasAll(heard)))
+        for (const wire of wires)
+          expect(await wire.ask('DBSIZE')).toBe(`:${STAYING.length + written.length}\r\n`)
+        expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
+        expect((await client.scan().next()).done).toBe(true)
+        for (const wire of [...wires, ...[...subscribers, ...caches].map((each) => each.wire)]) wire.close()
+      },
+    ),
+  400_000,
+)

@@ -95,11 +95,13 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
   cluster.dropMember('c0', 'n2')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
-  const again = await subscriber('n2', 'cluster')
+  // This subscriber misses what is written until the server is back.
+  const early = await subscriber('n2', 'cluster')
   await cluster.addMember('c0', 'n2')
-  const heard = nextKey(again)
-  const writing = setInterval(() => void writer.send(Buffer.from('SET back v\r\n')), 20)
-  expect(await heard.finally(() => clearInterval(writing))).toBe('back')
+  await early.untilClosed()
+  const again = await subscriber('n2', 'cluster')
+  await writer.ask('SET', 'back', 'v')
+  expect(await nextKey(again)).toBe('back')
 })
 
 test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {

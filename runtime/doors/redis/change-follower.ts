@@ -38,8 +38,11 @@ export interface ChangeListener {
   onChanges(items: readonly FeedItem[]): void
   /** Some changes will never be passed on: of this chain, or of any chain if it is null. */
   onLost(chain: ChainId | null): void
-  /** The changes of more slots are followed from now on. Their earlier changes were not passed on. */
-  onBegun(): void
+  /**
+   * The changes of more slots are followed from now on.
+   * @param added - their chain, if the feed has only now begun there, so that it lacks earlier changes.
+   */
+  onBegun(added: ChainId | null): void
   /** Called ten times a second, to look at `silentMs`. */
   onTick(): void
 }
@@ -252,23 +255,24 @@ export class ChangeFollower {
     probe.at = page.at
     progress.nextProbeAtMs = probe.beganAtMs + PROBE_MS
     this.#feed ??= this.#openFeed()
+    const added = this.#feed.has(chain) ? null : chain
     if (this.#isNew(chain)) this.#feed.addNew(chain)
     else this.#feed.add({ chain, fromSeq: page.at + 1, snapshot: false })
-    this.#followSlots(config.slots, page.at)
+    if (!this.#followSlots(config.slots, page.at)) return
+    for (const listener of this.listeners) listener.onBegun(added)
+    this.#releaseWaiting()
   }
 
   #isNew(chain: ChainId): boolean {
     return this.#followsAll && !this.#oldChains.has(chain)
   }
 
-  /** Notes that every change of these slots after a version is in the feed. */
-  #followSlots(slots: readonly SlotRange[], version: number): void {
+  /** Notes that every change of these slots after a version is in the feed. @returns whether that is news. */
+  #followSlots(slots: readonly SlotRange[], version: number): boolean {
     const added = rangesWithout(slots, this.#followed)
-    if (added.length === 0) return
     for (const [first, last] of added) for (let slot = first; slot <= last; slot++) this.#pass(slot, version)
     this.#followed = joinRanges([...this.#followed, ...added])
-    for (const listener of this.listeners) listener.onBegun()
-    this.#releaseWaiting()
+    return added.length > 0
   }
 
   #pass(slot: number, version: number): void {

@@ -122,9 +122,10 @@ export class KeyspaceEvents implements ChangeListener {
       this.#disconnect('some of them were lost')
   }
 
-  /** Only a proxy has promised the events of these slots before. */
-  onBegun(): void {
-    if (this.#door.proxies) this.#disconnect('some chain could not be reached when it subscribed')
+  /** A proxy has promised the events of all slots; another server those of the chains that it reports. */
+  onBegun(added: ChainId | null): void {
+    if (this.#door.proxies || this.#reported.some(({ chain }) => chain === added))
+      this.#disconnect('it has subscribed before this server followed all its chains')
   }
 
   onTick(): void {

@@ -5,7 +5,7 @@
 import { endOfPage, type Scanned, scanAll } from '../../../client/scan.ts'
 import { type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
-import { StoreError } from '../../../protocol/errors.ts'
+import { ERRORS, StoreError } from '../../../protocol/errors.ts'
 import { asKey, type ChainId, type Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import {
@@ -62,10 +62,11 @@ function chainsOf({ store, proxies }: DoorServices, slots: readonly SlotRange[])
 const readPage = ({ store }: DoorServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
   ask<ReadResult>(store, (done) => store.read(chain, command, done))
 
-/** Turns an error of the store into a reply. Other errors stay as they are. */
+/** Turns an error of the store into the reply to a read, which may be repeated. Other errors stay. */
 export function asReplyError({ topology }: DoorServices, error: unknown): unknown {
   if (!(error instanceof StoreError)) return error
-  const { code, message } = error
+  const { message } = error
+  const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
   return new ReplyError(failureText({ type: 'failure', code, message }, null, topology))
 }
 
