@@ -1,4 +1,4 @@
-/** Scans, keyspace events and caches at Redis proxies, while real processes are scaled, drained and killed. */
+/** Scans, keyspace events and caches at proxies, while real processes are scaled, drained and killed. */
 import { expect, test } from 'vitest'
 import { catenary } from '../cli/run-catenary.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
