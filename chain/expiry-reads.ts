@@ -37,15 +37,16 @@ const NONE: readonly StoredItem[] = []
 const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: Answerable): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
 
-/** Pairs keys with those of their values that expire. It allocates nothing if there are none. */
-export function expiringOf(
+/** Pairs the values that are past their time with their keys. It allocates nothing if there are none. */
+export function expiredOf(
   keys: readonly Key[],
   values: readonly (Versioned | null)[],
+  wallMs: Millis,
 ): readonly StoredItem[] {
   let items: StoredItem[] | null = null
   for (let i = 0; i < values.length; i++) {
-    const found = values[i]
-    if (found == null || found.expiresAtWallMs === 0) continue
+    const found = values[i] ?? null
+    if (found === null || !isExpired(found, wallMs)) continue
     items ??= []
     items.push({ key: keys[i] as Key, ...found })
   }

@@ -3,7 +3,14 @@
  * gives a function that runs them. A procedure that writes runs once, at the head; only its changes travel
  * down the chain. One that reads runs at any replica, at one commit point.
  */
-import type { Call, Failure, Mutation, ReadResult, Versioned } from '../protocol/commands.ts'
+import {
+  type Call,
+  type Failure,
+  isExpired,
+  type Mutation,
+  type ReadResult,
+  type Versioned,
+} from '../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import type { CleanStore, StoredItem } from './clean-store.ts'
 import type { ChainLimits } from './limits.ts'
@@ -54,7 +61,7 @@ export const noProcedures = (): ProcedureOutcome => NOTHING
 /**
  * Answers a read with the reply of a procedure, which runs on the clean store as it stands at `at`.
  *
- * @param onExpiring - hears of each item with an expiry that the procedure has seen.
+ * @param onExpired - hears of each item that the procedure has seen although it is past its time.
  */
 export function answerCall(
   call: Call,
@@ -66,13 +73,13 @@ export function answerCall(
   },
   at: Seq,
   undeclared?: UndeclaredKeys,
-  onExpiring?: (item: StoredItem) => void,
+  onExpired?: (item: StoredItem) => void,
 ): ReadResult | Failure {
   const { store, wallMs, limits } = on
   const { writes, reply } = on.procedures(call, {
     newest: (key) => {
       const found = store.get(key)
-      if (found !== null && found.expiresAtWallMs !== 0) onExpiring?.({ key, ...found })
+      if (found !== null && isExpired(found, wallMs)) onExpired?.({ key, ...found })
       return found
     },
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),

@@ -16,7 +16,7 @@ import type { StoredItem } from './clean-store.ts'
 import { learnCommit, recommit } from './commit.ts'
 import { delegate } from './delegations.ts'
 import type { ClearedRead, Holder, Outbox } from './events.ts'
-import { awaitsVerdict, expiringOf, pageUpToExpired } from './expiry-reads.ts'
+import { awaitsVerdict, expiredOf, pageUpToExpired } from './expiry-reads.ts'
 import { pageOf, SKIPPED_MAX } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
@@ -65,17 +65,17 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
   if (at === null) return
   if (command.type === 'get') {
     const values = valuesOf(replica, command.keys, (key) => replica.store.get(key))
-    if (values !== null && awaitsVerdict(replica, read, expiringOf(command.keys, values))) return
     if (values === null) return out.reply(request, tooLarge(replica))
+    if (awaitsVerdict(replica, read, expiredOf(command.keys, values, replica.wallMs))) return
     const result = { type: 'values', values, committed: true, at } as const
     const delegation = holder === undefined ? null : delegate(replica, command, holder, values[0] ?? null)
     return out.reply(request, delegation === null ? result : { delegation, ...result })
   }
   if (command.type === 'call') {
     const used = new UsedKeys(command, replica.config)
-    const expiring: StoredItem[] = []
-    const answer = answerCall(command, replica, at, used, (item) => expiring.push(item))
-    if (isDiscarded(replica, read, used.all, out) || awaitsVerdict(replica, read, expiring)) return
+    const expired: StoredItem[] = []
+    const answer = answerCall(command, replica, at, used, (item) => expired.push(item))
+    if (isDiscarded(replica, read, used.all, out) || awaitsVerdict(replica, read, expired)) return
     return out.reply(request, answer)
   }
   const { prefix, after, limit } = command
