@@ -35,8 +35,8 @@ export const SLOT_RULES = {
     replica: { step: writingAfterGivingUp },
     source: {
       file: 'chain/slot-owner.ts',
-      find: '!touchesGiven(replica, asked.command)',
-      replace: '!touchesGiven(replica, asked.command) || replica.log.isDirty(GIVEN_KEY)',
+      find: '!touchesGiven(replica, command)) return false',
+      replace: '!touchesGiven(replica, command) || replica.log.isDirty(GIVEN_KEY)) return false',
       noticed: { by: 45, within: 60 },
       faults: FAULTS,
     },
@@ -92,8 +92,8 @@ export const SLOT_RULES = {
     rule: 'the entry that gives slots up counts for reads before a member knows that it has committed',
     source: {
       file: 'chain/slot-owner.ts',
-      find: '!touchesGiven(replica, read.command)',
-      replace: '!touchesGiven(replica, read.command) || replica.log.isDirty(GIVEN_KEY)',
+      find: '!touchesGiven(replica, command)) return committedVersion',
+      replace: '!touchesGiven(replica, command) || replica.log.isDirty(GIVEN_KEY)) return committedVersion',
       noticed: { exploring: '--members 3 --targets 1 --reads 1 --retries 0 --crashes 0' },
     },
   },
