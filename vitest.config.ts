@@ -51,6 +51,7 @@ const LONGER = [
     'patroni',
     'curator',
     'kills-nats',
+    'greedy-clients',
     'lost-coordinators',
     'edges',
     'nats-brokers',

@@ -233,9 +233,12 @@ export class ClientDoor {
     return hosted
   }
 
-  queueOf(request: RequestId): WorkQueue | null {
+  later(request: RequestId, piece: () => void): void {
     const pending = this.#pending.get(request)
-    return pending === null ? null : this.#queueOf(pending.client)
+    if (pending === null) return
+    this.#queueOf(pending.client).add(() => {
+      if (this.isWanted(request)) piece()
+    })
   }
 
   /** Whether anybody waits for this answer. */

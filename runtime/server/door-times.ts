@@ -50,6 +50,8 @@ const KIND_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [t
 export const kindOfRead = (command: ReadCommand, consistency: Consistency): RequestKind =>
   READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
 
+export const isRead = (kind: RequestKind): boolean => kind >= 0 && kind < WRITES_FROM
+
 export const kindOfWrite = (command: WriteCommand): RequestKind => KIND_OF_WRITE[command.type]
 
 export interface RequestTimes {

@@ -17,7 +17,7 @@ import {
 import { asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { DoorTimes, kindOfRead, kindOfWrite, type RequestKind } from './door-times.ts'
+import { DoorTimes, isRead, kindOfRead, kindOfWrite, type RequestKind } from './door-times.ts'
 import type { HostedReplica } from './replica-host.ts'
 import type { Scheduler, WorkQueue } from './scheduler.ts'
 
@@ -34,6 +34,7 @@ interface Waiting {
 
 /** Watches are not measured: they wait as long as nothing changes. */
 const UNTIMED = -1
+const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
 const NO_KEYS: readonly Key[] = []
 
 export class LocalCalls {
@@ -64,6 +65,7 @@ export class LocalCalls {
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
     if (this.#scheduler.current === null) return this.#tasks.add(() => this.read(chain, command, done))
+    if (this.#scheduler.current.isAbandoned) return done(ABANDONED)
     const hosted = this.#hostOf(chain, keysOfCommand(command), done)
     if (hosted === null) return
     const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
@@ -119,8 +121,12 @@ export class LocalCalls {
     else done(result)
   }
 
-  queueOf(request: RequestId): WorkQueue | null {
-    return this.#waiting.get(request)?.queue ?? null
+  later(request: RequestId, piece: () => void): void {
+    const waiting = this.#waiting.get(request)
+    waiting?.queue.add(() => {
+      if (waiting.queue.isAbandoned && isRead(waiting.kind)) this.reply(request, ABANDONED)
+      else piece()
+    })
   }
 
   /** Callers in this process never hang up. */

@@ -32,7 +32,7 @@ import type { Logger } from '../logger.ts'
 import type { DeferredStore } from '../storage/deferred-store.ts'
 import type { ChainLog } from './chain-log.ts'
 import type { LinkShares } from './link-shares.ts'
-import type { Scheduler, WorkQueue } from './scheduler.ts'
+import type { Scheduler } from './scheduler.ts'
 
 /** A new entry is written to the log, sent to the successor, and applied to the store. */
 const ENTRY_COPIES = 3
@@ -42,8 +42,8 @@ export interface Answers {
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /** Returns whether anybody still waits for this answer. */
   isWanted(request: RequestId): boolean
-  /** Returns the queue of the connection that waits for this answer; null: it has gone. */
-  queueOf(request: RequestId): WorkQueue | null
+  /** Goes on with a request when the scheduler gives its connection time, unless nobody wants it by then. */
+  later(request: RequestId, piece: () => void): void
   /** Asks a client to return a delegation. Absent: this door delegates nothing. */
   recall?(holder: Holder, chain: ChainId, key: Key): void
 }
@@ -210,12 +210,8 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
     this.later(event.request, () => this.step(event))
   }
 
-  /** Goes on with a request when the scheduler gives its connection time, unless that has gone by then. */
   later(request: RequestId, piece: () => void): void {
-    const askers = this.#askersOf(request)
-    askers.queueOf(request)?.add(() => {
-      if (askers.isWanted(request)) piece()
-    })
+    this.#askersOf(request).later(request, piece)
   }
 
   recall(holder: Holder, key: Key): void {

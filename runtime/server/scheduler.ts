@@ -5,6 +5,10 @@
  * Replication, leases and timers do not pass through here, so they wait for one budget and one piece at most.
  * The queue that has used the least time goes first: this is start-time fair queueing (Goyal, Vin and Cheng,
  * 1996). The cost of a piece is not known before it runs, so it is measured.
+ *
+ * When hundreds of connections begin long pieces together, none of them has used any time yet, and a short
+ * request would wait for all of them. So a queue that has been idle, and whose last run was short, goes to a
+ * list of *sparse* queues first, as in FQ-CoDel (RFC 8290). That list gets at most half of the time.
  */
 
 /** Clients begin no more work after this much of an iteration. */
@@ -31,6 +35,8 @@ export interface SchedulerPorts {
 export interface WorkQueue {
   /** Whether the caller must stop and let others work. Ask this between any two pieces. */
   readonly isOver: boolean
+  /** Whether the client has gone. Its writes still take effect, but its reads need not be carried out. */
+  isAbandoned: boolean
   /** Runs the queue now if the budget allows it and nobody waits. Otherwise this is `wake`. */
   run(): void
   /** Lets the queue run later, never inside this call. */
@@ -43,8 +49,11 @@ export interface WorkQueue {
 
 export class Scheduler {
   readonly #ports: SchedulerPorts
-  /** The queues that have work. The last one is next. */
+  /** The queues that have work. The last one of a list is next. */
   readonly #waiting: Queue[] = []
+  readonly #sparse: Queue[] = []
+  /** The time that sparse queues may still use before the others have their turn. */
+  #sparseMs = BUDGET_MS
   #current: Queue | null = null
   /** The time that a queue would have used so far if it had always been busy. */
   #virtualMs = 0
@@ -80,20 +89,28 @@ export class Scheduler {
 
   /** Runs queues while the budget lasts. The first one of an iteration always runs. */
   runWaiting(): void {
-    for (let next = this.#waiting.at(-1); next !== undefined; next = this.#waiting.at(-1)) {
+    while (this.#hasWaiting) {
+      if (this.#waiting.length === 0) this.#sparseMs = BUDGET_MS
+      const isSparse = this.#sparse.length > 0 && this.#sparseMs > 0
+      const list = isSparse ? this.#sparse : this.#waiting
+      const next = list.at(-1) as Queue
       const nowMs = this.#nowMs()
       if (!this.#hasTimeFor(next, nowMs)) return
-      this.#waiting.pop()
+      list.pop()
       next.isWaiting = false
-      this.#serve(next, nowMs)
+      this.#serve(next, nowMs, isSparse)
     }
   }
 
   /** Renews the budget. */
   endIteration(): void {
     this.#budgetEndMs = null
-    this.#isBehind = this.#waiting.length > 0
+    this.#isBehind = this.#hasWaiting
     if (this.#isBehind) this.#ports.needsEnd()
+  }
+
+  get #hasWaiting(): boolean {
+    return this.#waiting.length > 0 || this.#sparse.length > 0
   }
 
   #nowMs(): number {
@@ -105,12 +122,12 @@ export class Scheduler {
     return this.#budgetEndMs === null || nowMs + queue.lastRunMs < this.#budgetEndMs
   }
 
-  #serve(queue: Queue, beganMs: number): void {
+  #serve(queue: Queue, beganMs: number, isSparse: boolean): void {
     if (this.#budgetEndMs === null) {
       this.#budgetEndMs = beganMs + BUDGET_MS
       this.#ports.needsEnd()
     }
-    this.#virtualMs = Math.max(this.#virtualMs, queue.usedMs)
+    if (!isSparse) this.#virtualMs = Math.max(this.#virtualMs, queue.usedMs)
     queue.sliceEndMs = beganMs + SLICE_MS
     this.#current = queue
     try {
@@ -120,26 +137,29 @@ export class Scheduler {
       this.#current = null
     }
     queue.lastRunMs = this.#nowMs() - beganMs
-    queue.usedMs += queue.lastRunMs
-    const shareMs = queue.lastRunMs / (this.#waiting.length + 1)
-    if (queue.hasWork) this.#enqueue(queue)
+    this.#charge(queue, isSparse)
+  }
+
+  /** Books the last run of a queue, and lets it wait again if it has more work. */
+  #charge(queue: Queue, isSparse: boolean): void {
+    const { lastRunMs } = queue
+    if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
+    this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
+    // Those that came together with a long piece may be long, too. They must not keep later ones waiting.
+    if (isSparse && this.#sparseMs <= 0)
+      for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
+    const shareMs = lastRunMs / (this.#waiting.length + 1)
+    if (queue.hasWork) this.#enqueue(queue, this.#waiting)
     // The virtual time does not pass a queue that waits, or quiet queues would lose their lead over it.
     const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
     if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
   }
 
-  /** Puts a queue behind all that have used no more time than it has. */
-  #enqueue(queue: Queue): void {
+  #enqueue(queue: Queue, list = queue.isShort ? this.#sparse : this.#waiting): void {
     if (queue.isWaiting || queue === this.#current) return
     queue.isWaiting = true
     this.#limitCredit(queue)
-    let [low, high] = [0, this.#waiting.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#waiting[middle] as Queue).usedMs > queue.usedMs) low = middle + 1
-      else high = middle
-    }
-    this.#waiting.splice(low, 0, queue)
+    insert(list, queue)
     this.#ports.needsEnd()
   }
 
@@ -151,16 +171,28 @@ export class Scheduler {
     nowMs: () => this.#nowMs(),
     enqueue: (queue) => this.#enqueue(queue),
     runOrEnqueue: (queue) => {
-      if (this.#current !== null || this.#waiting.length > 0) return this.#enqueue(queue)
+      if (this.#current !== null || this.#hasWaiting) return this.#enqueue(queue)
       const nowMs = this.#nowMs()
       if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueue(queue)
       this.#limitCredit(queue)
-      this.#serve(queue, nowMs)
+      this.#serve(queue, nowMs, queue.isShort)
+      this.#sparseMs = BUDGET_MS // nobody has had to wait for this run
     },
     spend: (ms) => {
       this.#countedMs += ms
     },
   }
+}
+
+/** Puts a queue behind all that have used no more time than it has. */
+function insert(list: Queue[], queue: Queue): void {
+  let [low, high] = [0, list.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((list[middle] as Queue).usedMs > queue.usedMs) low = middle + 1
+    else high = middle
+  }
+  list.splice(low, 0, queue)
 }
 
 /** The parts of the scheduler that only its queues use. */
@@ -177,6 +209,7 @@ class Queue implements WorkQueue {
   lastRunMs = 0
   sliceEndMs = 0
   isWaiting = false
+  isAbandoned = false
   readonly #owner: QueueOwner
   readonly #work: () => void
   #isWoken = false
@@ -188,6 +221,10 @@ class Queue implements WorkQueue {
     this.#owner = owner
     this.#work = work
     this.usedMs = usedMs
+  }
+
+  get isShort(): boolean {
+    return this.lastRunMs < SLICE_MS
   }
 
   get hasWork(): boolean {

@@ -27,7 +27,7 @@ export class Node {
     const clients: Answers = {
       reply: (request, answer) => this.answers.set(request, answer),
       isWanted: () => true,
-      queueOf: () => queue,
+      later: (_, piece) => queue.add(piece),
     }
     this.name = self
     this.host = new QuorumHost({

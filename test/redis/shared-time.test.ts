@@ -1,6 +1,7 @@
 /** No Redis client keeps the others waiting. The clock of these tests is the count of the server's work. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/memory-store.ts'
+import { asChainId, asKey } from '../../protocol/ids.ts'
 import { Channels, messageBytes } from '../../runtime/doors/redis/channels.ts'
 import type { ClientState } from '../../runtime/doors/redis/client-state.ts'
 import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
@@ -107,4 +108,19 @@ test('subscribers are disconnected if messages for them have to be dropped', () 
   expect(gone).toEqual([])
   channels.onTold(body)
   expect(gone).toHaveLength(3)
+})
+
+test('of a client that has hung up, the writes are carried out and the reads are not', async () => {
+  const { solo } = await start()
+  const { local, scheduler } = solo.server
+  const [chain, key] = [asChainId('c0'), asKey('k')]
+  const results: string[] = []
+  const queue = scheduler.queue(() => {
+    local.read(chain, { type: 'get', keys: [key] }, ({ type }) => results.push(type))
+    local.write(chain, { type: 'increment', key, by: 1 }, ({ type }) => results.push(type))
+  })
+  queue.isAbandoned = true
+  queue.wake()
+  await expect.poll(() => results).toHaveLength(2)
+  expect(results.map((type) => type === 'failure')).toEqual([true, false])
 })

@@ -67,7 +67,6 @@ export class Connection extends ClientState implements RedisSession {
   #paused = false
   /** Whether requests wait for the scheduler. */
   #isQueued = false
-  #isHungUp = false
   #countedInput = 0
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
@@ -154,15 +153,16 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#isQueued) this.#balance()
   }
 
-  /** A client may send a request and hang up at once. That request still gets its turn. */
+  /** A client may send a request and hang up at once. If that is a write, it still gets its turn. */
   #onHangUp(): void {
-    this.#isHungUp = true
+    this.queue.isAbandoned = true
     if (!this.#isQueued) this.#onClose()
   }
 
   #onClose(): void {
     if (this.#closed) return
     this.#closed = true
+    this.queue.isAbandoned = true
     this.door.strangers.forget(this)
     this.pipeline.clear()
     this.#held = null
@@ -189,7 +189,7 @@ export class Connection extends ClientState implements RedisSession {
     } finally {
       this.#working = false
       this.#flush(reply)
-      if (this.#isHungUp) this.#onClose()
+      if (this.queue.isAbandoned) this.#onClose()
       this.#balance()
     }
   }

@@ -13,7 +13,7 @@ export function matchesGlob(pattern: string, text: string): boolean {
   let [p, t] = [0, 0]
   // After a mismatch, go on behind the last star, one character later.
   let [star, mark] = [-1, 0]
-  for (let steps = 0; steps < SIMPLE_STEPS; steps += star < 0 ? 0 : 1) {
+  for (let steps = 0; steps < SIMPLE_STEPS; ) {
     if (pattern[p] === '*') {
       star = p++
       mark = t
@@ -21,6 +21,8 @@ export function matchesGlob(pattern: string, text: string): boolean {
     }
     if (t === text.length && p >= pattern.length) return true
     const next = t < text.length ? matchOne(pattern, p, text.charCodeAt(t)) : -1
+    // A class of characters takes a step for each of them.
+    if (star >= 0) steps += Math.max(1, (next < 0 ? ~next : next) - p)
     if (next >= 0) {
       p = next
       t++

@@ -55,6 +55,8 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
 
 /** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
 const byHash = new Map<number, SessionCommand>()
+/** Most arguments of a command. Its keys are looked for before anything counts its work. */
+const ARGUMENTS_MAX = 131_072
 /** Most arguments of a command that is no part of a program, so that nothing counts its work. */
 const ARGUMENTS_UNCOUNTED_MAX = 16_384
 const LOWER = 0x20
@@ -81,8 +83,8 @@ export function commandOf(args: Args): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknown(args))
   checkArity(command, args, command.name)
-  if (args.count > ARGUMENTS_UNCOUNTED_MAX && command.run === undefined)
-    throw new ReplyError(`ERR '${command.name}' takes at most ${ARGUMENTS_UNCOUNTED_MAX} arguments`)
+  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : ARGUMENTS_MAX
+  if (args.count > most) throw new ReplyError(`ERR '${command.name}' takes at most ${most} arguments`)
   return command
 }
 

@@ -57,6 +57,7 @@ test('connections get equal time, whatever their pieces cost', () => {
   const { connection, nextIteration } = rig()
   connection('long', 50).send(1000)
   connection('short', 1).send(100_000)
+  for (let i = 0; i < 10; i++) nextIteration() // the second one has come later
   const ran = Array.from({ length: 200 }, nextIteration).flat()
   const count = (name: string) => ran.filter((each) => each === name).length
   // One may be ahead by a piece, and the other by its credit.
@@ -104,4 +105,17 @@ test('of many asynchronous tasks only a few go on in each iteration', async () =
   nextIteration()
   await new Promise((resolve) => setImmediate(resolve))
   expect(resumed).toBe(4)
+})
+
+test('when hundreds of connections begin long pieces together, short requests do not wait for all', () => {
+  const { connection, nextIteration } = rig()
+  const light = connection('light', 0.5)
+  light.send(1)
+  nextIteration()
+  for (let i = 0; i < 200; i++) connection('heavy', 90).send(1)
+  for (let i = 0; i < 50; i++) {
+    const client = i % 2 === 0 ? light : connection('light', 0.5)
+    client.send(1)
+    expect([nextIteration(), nextIteration(), nextIteration()].flat()).toContain('light')
+  }
 })

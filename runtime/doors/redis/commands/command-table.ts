@@ -8,6 +8,9 @@ import type { DoorServices, RedisSession, Serve, SessionCommand } from '../sessi
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
+/** The description of one command can have some kilobytes. */
+const NAMES_MAX = 1024
+
 function describe(command: Command, reply: ReplyWriter): void {
   const { name, arity, flags, keys, group, summary, subcommands = [] } = command
   reply.array(10)
@@ -29,8 +32,10 @@ function describe(command: Command, reply: ReplyWriter): void {
 }
 
 /** The names that a request asks for; all names if it gives none. */
-const namesIn = (args: Args, { commands }: DoorServices): string[] =>
-  args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
+function namesIn(args: Args, { commands }: DoorServices): string[] {
+  if (args.count - 2 > NAMES_MAX) throw new ReplyError(`ERR COMMAND takes at most ${NAMES_MAX} names`)
+  return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
+}
 
 const information: Serve = ({ door }, args, reply) => {
   const names = namesIn(args, door)

@@ -1,0 +1,53 @@
+/** Whatever clients send, no healthy server is dropped. The servers have the default session timeout. */
+import { expect, onTestFinished, test } from 'vitest'
+import { memberAt, STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
+import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
+
+const MEMBERS = 100_000
+const CLUSTER = { redis: 'cluster', coordinators: 1, sessionTimeoutMs: 2000 } as const
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
+
+async function open(port: number): Promise<RedisWire> {
+  const wire = await RedisWire.open(port)
+  onTestFinished(() => wire.close())
+  return wire
+}
+
+test('pipelines of ZREVRANK in a set of 100,000', { timeout: STORY_TIMEOUT_MS }, () =>
+  withCluster(CLUSTER, async ({ cluster }) => {
+    const port = cluster.redisPort(await memberAt(cluster, 'head'))
+    const other = await open(port)
+    for (let from = 0; from < MEMBERS; from += 2000)
+      await other.ask('ZADD', 'z', ...numbers(2000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
+    const before = await cluster.chain()
+    const request = encodeRequest(['ZREVRANK', 'z', `m${MEMBERS - 1}`])
+    for (const [connections, count] of [
+      [1, 50],
+      [100, 1],
+    ] as const) {
+      const wires = await Promise.all(numbers(connections).map(() => open(port)))
+      const replies: string[] = []
+      const all = wires.map(async (wire) => {
+        wire.send(Buffer.concat(Array(count).fill(request)))
+        for (const _ of numbers(count)) replies.push(await wire.reply())
+      })
+      await expect.poll(() => replies.length, { timeout: 60_000 }).toBeGreaterThan(0)
+      expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
+      expect(replies.length).toBeLessThan((connections * count) / 2)
+      await Promise.all(all)
+      expect(new Set(replies)).toEqual(new Set([':0\r\n']))
+    }
+    expect(await cluster.chain()).toEqual(before)
+  }),
+)
+
+test('endless scripts of a native client, a hundred at once', { timeout: STORY_TIMEOUT_MS }, () =>
+  withCluster(CLUSTER, async ({ cluster, connect }) => {
+    await cluster.untilWhole()
+    const [client, before] = [await connect({ timeoutMs: 60_000 }), await cluster.chain()]
+    const scripts = numbers(100).map(() => client.script('while true do end', { keys: ['k'] }))
+    for (const ended of await Promise.allSettled(scripts))
+      expect(ended).toMatchObject({ reason: { code: 'SCRIPT_FAILED' } })
+    expect(await cluster.chain()).toEqual(before)
+  }),
+)
