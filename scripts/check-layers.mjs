@@ -50,7 +50,7 @@ const PORTABLE = [
     'sim/observer',
     'sim/server',
   ],
-  ...['sim/znode-client', 'sim/simulate.ts'],
+  'sim/znode-client',
   'learn/page/board',
   'learn/page/chapters',
   'learn/page/race',
@@ -63,6 +63,19 @@ const PORTABLE = [
   'compare/paper/craq',
   'compare/paper/chain-replication',
 ]
+
+/**
+ * Code that runs in virtual time, but in no browser: whole runs, and the Redis listener with its scripts.
+ * It is portable code that may use `Buffer`. The teaching page may not, so it cannot import this code.
+ */
+const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
+
+/** The only files of that code that use Node. None takes a clock, a socket or random numbers from it. */
+const USES_NODE = {
+  'runtime/doors/redis/sha1.ts': ['node:crypto'],
+  'runtime/doors/redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
+  'sim/redis/settle-promises.ts': ['process'],
+}
 
 /** Packages that compute and do nothing else, and the folder that may use them. */
 const PURE_PACKAGES = { msgpackr: 'protocol' }
@@ -89,8 +102,11 @@ for (const source of sources.values()) {
 }
 const pure = sourcesReachedFrom(CORES)
 for (const [source, reachedFrom] of pure) checkPurity(source, reachedFrom, CORES)
-for (const [source, reachedFrom] of sourcesReachedFrom(PORTABLE))
+const portable = sourcesReachedFrom(PORTABLE)
+for (const [source, reachedFrom] of portable)
   if (!pure.has(source)) checkPurity(source, reachedFrom, PORTABLE)
+for (const [source, reachedFrom] of sourcesReachedFrom(PORTABLE_IN_NODE))
+  if (!pure.has(source) && !portable.has(source)) checkPurity(source, reachedFrom, PORTABLE_IN_NODE)
 
 report({ name: 'layers', checked: `${sources.size} files`, offences })
 
@@ -182,11 +198,13 @@ function checkPurity(source, reachedFrom, folders) {
   const kind = folders === CORES ? 'a core' : 'portable code'
   const home = homeOf(source.path, folders)
   const place = home === null ? `code that ${kind} runs (reached from ${reachedFrom})` : `${kind} (${home}/)`
-  const allowed = { promises: folders === PORTABLE, processes: SIMULATED.includes(source.folder) }
-  for (const { line, what } of impureWords(source.syntax, allowed))
-    offend(source.path, line, `${what} inside ${place}`)
+  const allowed = { promises: folders !== CORES, processes: SIMULATED.includes(source.folder) }
+  const ofNode = folders === PORTABLE_IN_NODE ? ['Buffer', ...(USES_NODE[source.path] ?? [])] : []
+  for (const { line, name, what } of impureWords(source.syntax, allowed))
+    if (!ofNode.includes(name)) offend(source.path, line, `${what} inside ${place}`)
   for (const { specifier, target, line, typeOnly } of source.edges) {
-    if (target !== null || typeOnly || mayUsePackage(source.path, specifier)) continue
+    if (target !== null || typeOnly || ofNode.includes(specifier) || mayUsePackage(source.path, specifier))
+      continue
     offend(source.path, line, `imports '${specifier}' inside ${place}: ${whyNotPackage(specifier)}`)
   }
 }

@@ -36,11 +36,11 @@ const IMPURE = new Map([
  * that happen to bear such a name are not uses.
  * @param {import('./syntax.mjs').Syntax} syntax
  * @param {{ promises: boolean, processes: boolean }} allowed - `processes`: own things may be named so
- * @returns {{ line: number, what: string }[]}
+ * @returns {{ line: number, name: string, what: string }[]}
  */
 export function impureWords({ visit, lineOf }, allowed) {
   const found = []
-  const tell = (node, name, why) => found.push({ line: lineOf(node), what: `${name} (${why})` })
+  const tell = (node, name, why) => found.push({ line: lineOf(node), name, what: `${name} (${why})` })
   /** Names of members and keys. */
   const own = new Set()
   const onKey = ({ key, computed }) => computed || own.add(key)

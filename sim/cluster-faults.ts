@@ -22,6 +22,7 @@ export function faultTargetOf(cluster: SimCluster) {
     clients: [
       ...cluster.clients.map(({ process }) => process.name),
       ...cluster.znodeClients.map(({ name }) => name),
+      ...cluster.furtherClients.map(({ name }) => name),
     ],
     get chains() {
       return cluster.chains
@@ -71,6 +72,7 @@ export function faultTargetOf(cluster: SimCluster) {
       const index = cluster.clients.findIndex(({ process }) => process.name === name)
       cluster.workloads[index]?.burst(requests)
       cluster.znodeClients.find((one) => one.name === name)?.burst(requests)
+      cluster.furtherClients.find((one) => one.name === name)?.burst(requests)
     },
   }
 }

@@ -8,6 +8,7 @@ import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
 import { PATHS } from '../runtime/cluster-znodes.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
+import type { FurtherClient } from './client/further-client.ts'
 import { HistoryRecorder } from './client/history.ts'
 import { KeyGroups } from './client/key-groups.ts'
 import { Pipelines } from './client/pipelines.ts'
@@ -15,6 +16,7 @@ import { SimClient } from './client/sim-client.ts'
 import { CommittedHistory, WeakReadViolation } from './client/weak-reads.ts'
 import { Workload } from './client/workload.ts'
 import { CALM, type ClusterShape, SMALL_CLUSTER } from './cluster-shape.ts'
+import type { SimSite } from './control/session-platform.ts'
 import { SimManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import { type CopyGroups, isFormed, type MakeSimHost } from './copy-groups.ts'
@@ -31,6 +33,7 @@ import { SimOperator } from './operator.ts'
 import { QuorumGroups, quorumHosts } from './quorum-groups.ts'
 import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
+import type { ServerExtension } from './server/extension.ts'
 import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
 import { StarGroups, starHosts } from './star-groups.ts'
 import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
@@ -68,6 +71,8 @@ interface SimClusterOptions {
   readonly makeHost?: MakeSimHost
   /** Makes replicas that break a rule, in each chain. */
   readonly makeReplica?: MakeSimHost
+  /** Makes further parts of each data server. Their procedures replace those of the native clients. */
+  readonly extend?: (site: SimSite) => ServerExtension
   /**
    * Is told each broken promise that the observer sees, and nothing stops: for runs that are made to show
    * one.
@@ -101,6 +106,7 @@ export class SimCluster extends World {
   readonly pipelines = new Map<SimClient, Pipelines>()
   readonly znodes: ZnodeRun
   readonly znodeClients: readonly ZnodeWorkload[]
+  readonly furtherClients: FurtherClient[] = []
   readonly operator: SimOperator
   readonly history: HistoryRecorder
   readonly groups: KeyGroups
@@ -216,6 +222,7 @@ export class SimCluster extends World {
       coordinators: this.coordinatorNames,
       sessionTimeoutMs: this.shape.followsTimeout ? null : sessionTimeoutMs,
       ...{ durability, codec, multiplies },
+      extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { makeHost: this.copies.makeHost, batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeReplica === undefined ? {} : { makeHost: makeReplica }),
@@ -285,7 +292,7 @@ export class SimCluster extends World {
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
       edgeShare,
       committed: this.#options.slotsStay === false ? null : this.#committed,
-      procedures: true,
+      procedures: this.#options.extend === undefined,
       caches,
     })
   }
@@ -315,7 +322,7 @@ export class SimCluster extends World {
 
   startClients(): void {
     for (const { process } of this.clients) this.start(process.name)
-    for (const { name } of this.znodeClients) this.start(name)
+    for (const { name } of [...this.znodeClients, ...this.furtherClients]) this.start(name)
   }
 
   /**
@@ -336,6 +343,7 @@ export class SimCluster extends World {
     const server = this.servers.find((one) => one.name === name)
     if (server !== undefined) return server.boot()
     this.znodeClients.find((one) => one.name === name)?.start()
+    this.furtherClients.find((one) => one.name === name)?.start()
     const index = this.clients.findIndex(({ process }) => process.name === name)
     this.workloads[index]?.start()
     for (const [client, pipelines] of this.pipelines) if (client.process.name === name) pipelines.start()

@@ -18,12 +18,13 @@ const CONFIGURATIONS_MAX = 300_000
 /** Lets virtual time pass until something holds. Where that takes too long, the run fails with `stuck`. */
 export async function mustSoon(
   cluster: SimCluster,
-  what: string,
+  what: string | (() => string),
   seconds: number,
   holds: () => boolean,
 ): Promise<void> {
   if ((await cluster.until(holds, seconds)) || cluster.failure !== null) return
-  cluster.fail('stuck', `waited ${seconds} s in vain: ${what}`, describeChains(cluster))
+  const words = typeof what === 'string' ? what : what()
+  cluster.fail('stuck', `waited ${seconds} s in vain: ${words}`, describeChains(cluster))
 }
 
 /**

@@ -31,6 +31,15 @@ export interface Counts {
   readonly unknown: number
 }
 
+export interface RedisResult {
+  /** Commands and transactions on keys whose history was checked. */
+  readonly operations: Counts
+  /** Number of groups of keys whose history the checker gave up on. */
+  readonly undecided: number
+  /** Names of the commands that were sent. */
+  readonly commands: readonly string[]
+}
+
 export interface SimulationResult {
   readonly seed: number
   readonly failure: SimulationFailure | null
@@ -41,6 +50,8 @@ export interface SimulationResult {
   readonly operations: Counts
   /** Operations on the coordinators' tree. */
   readonly znodeOperations: Counts
+  /** Null: the run had no Redis clients. */
+  readonly redis: RedisResult | null
   /** How the readings of a configuration behind a ready file ended. */
   readonly readings: ReadyCounts
   readonly plan: FaultPlan

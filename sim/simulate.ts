@@ -13,7 +13,8 @@ import { drawStorm } from './faults/storm.ts'
 import { finish, judgeStore, judgeZnodes, mustSoon } from './finish.ts'
 import { Rng } from './kernel/rng.ts'
 import { Trace, type TraceReader } from './kernel/trace.ts'
-import type { SimulationFailure, SimulationResult } from './result.ts'
+import { drawProxies, REDIS_CLIENTS, RedisRun, withRedis } from './redis/redis-run.ts'
+import type { RedisResult, SimulationFailure, SimulationResult } from './result.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -32,6 +33,8 @@ export interface SimulationOptions {
   readonly shape?: Partial<ClusterShape>
   /** The protocol that replicates the chains. Default: craq. */
   readonly replication?: Replication
+  /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
+  readonly redis?: boolean
   /** Replaces the hosts of `replication`: for mutants of them. */
   readonly makeHost?: MakeSimHost
   /** Is told every event. */
@@ -59,8 +62,11 @@ const MOVE_WITHIN_S = 20
  */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
   const rng = new Rng(options.seed)
-  const shape = (isStorm(rng, options) ? drawStormShape : drawShape)(rng.fork('shape'), options)
-  const plan = options.plan ?? drawPlan(rng, shape, options)
+  const usesRedis = hasRedis(rng, options)
+  const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
+  const shape = draw(rng.fork('shape'), options)
+  const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENTS : 0)
+  const isProxy = drawProxies(rng.fork('proxies'))
   const cluster = new SimCluster({
     shape: {
       ...shape,
@@ -76,12 +82,14 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     leasesHold: promisesOf(plan).leasesHold,
     slotsStay: !plan.kinds.some((kind) => MOVES_OF_SLOTS.includes(kind)),
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
+    ...(usesRedis && { extend: withRedis(isProxy) }),
   })
-  const faults = await live(cluster, plan)
+  const redis = usesRedis ? new RedisRun(cluster, rng.fork('redis clients'), isProxy) : null
+  const faults = await live(cluster, plan, redis)
   const { leasesHold, writesStay } = promisesOf(plan)
   // Everything is promised of the coordinators' tree, whatever becomes of leases and chains.
   const verdicts = [leasesHold && writesStay ? judgeStore(cluster) : null, judgeZnodes(cluster)]
-  return resultOf(cluster, plan, faults, verdicts)
+  return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
 }
 
 /** Pauses of clients while the cluster recovers, which may take minutes. */
@@ -154,12 +162,44 @@ function drawReplication(
 const STORM_SHARE = 1 / 8
 
 function isStorm(rng: Rng, options: SimulationOptions): boolean {
-  const { plan, faults, servers, clients, chains, shape, replication } = options
+  const { plan, faults } = options
   if (plan !== undefined) return plan.storm === true
   // A caller who describes the cluster does not want a storm, which has another one.
-  if ([servers, clients, chains, shape, replication].some((said) => said !== undefined)) return false
+  if (isDescribed(options) || options.redis === true) return false
   if (faults !== undefined && !faults.includes('elections')) return false
   return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
+}
+
+const isDescribed = ({ servers, clients, chains, shape, replication }: SimulationOptions): boolean =>
+  [servers, clients, chains, shape, replication].some((said) => said !== undefined)
+
+/** This share of the runs have Redis clients, except for storms and clusters that the caller describes. */
+const REDIS_SHARE = 0.4
+
+/** @throws {RangeError} Redis clients were asked for in a run in which their checks do not apply. */
+function hasRedis(rng: Rng, options: SimulationOptions): boolean {
+  const { redis, replication = 'craq', plan, faults = [] } = options
+  const { leasesHold, writesStay } = promisesOf(plan ?? { kinds: faults })
+  const isPossible = replication === 'craq' && leasesHold && writesStay
+  if (redis === true && !isPossible)
+    throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
+  return (
+    redis ??
+    (isPossible && !isDescribed(options) && !isStorm(rng, options) && rng.fork('redis').chance(REDIS_SHARE))
+  )
+}
+
+/** Redis clients do most of the work in such a run. Short chains leave proxies that are in few or none. */
+function drawRedisShape(rng: Rng, options: SimulationOptions): ClusterShape {
+  return {
+    ...drawShape(rng, options),
+    replicationFactor: rng.pick([2, 2, 3]),
+    clients: options.clients ?? 2,
+    thinkMs: [50, 1500],
+    hashes: false,
+    znodeClients: 0,
+    ...options.shape,
+  }
 }
 
 function drawStormShape(rng: Rng, options: SimulationOptions): ClusterShape {
@@ -191,7 +231,12 @@ const drawZnodeClients = (rng: Rng) => ({
   ] as const),
 })
 
-function drawPlan(rng: Rng, shape: ClusterShape, options: SimulationOptions): FaultPlan {
+function drawPlan(
+  rng: Rng,
+  shape: ClusterShape,
+  options: SimulationOptions,
+  furtherClients: number,
+): FaultPlan {
   const names = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
   const long = rng.fork('duration').between(10, 30)
@@ -202,7 +247,7 @@ function drawPlan(rng: Rng, shape: ClusterShape, options: SimulationOptions): Fa
     durationMs: seconds * 1000,
     coordinators: names('coordinator-', shape.coordinators),
     servers: names('n', shape.servers),
-    clients: shape.clients + shape.znodeClients,
+    clients: shape.clients + shape.znodeClients + furtherClients,
     chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
     sessionTimeoutMs: shape.sessionTimeoutMs,
     clientsCache: shape.cachingClients > 0,
@@ -222,12 +267,13 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
 type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
 
 /** Runs both phases. @returns the faults that happened. */
-async function live(cluster: SimCluster, plan: FaultPlan): Promise<FaultsDone> {
+async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null): Promise<FaultsDone> {
   cluster.boot()
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
-  const expiring = startExpiringKeys(cluster, plan)
+  // This client needs the procedures that Redis programs replace. Redis clients set times to live themselves.
+  const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   await cluster.seconds(plan.durationMs / 1000)
@@ -235,6 +281,7 @@ async function live(cluster: SimCluster, plan: FaultPlan): Promise<FaultsDone> {
   const lastedMs = cluster.failure === null ? plan.durationMs : (cluster.scheduler.nowUs - beganUs) / 1000
   const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   nemesis.heal()
+  redis?.onHealed()
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   const isWell = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // Slots move one order at a time, so each order that was given gets some more time.
@@ -246,8 +293,10 @@ async function live(cluster: SimCluster, plan: FaultPlan): Promise<FaultsDone> {
     isWell,
   )
   expiring?.finish()
+  await redis?.finish()
   await finish(cluster)
   if (expiring !== null) await finishExpiry(cluster)
+  await redis?.flushAll()
   return { faultsDone, faultsFromSeconds: beganUs / 1e6 }
 }
 
@@ -256,6 +305,7 @@ function resultOf(
   plan: FaultPlan,
   faults: FaultsDone,
   verdicts: readonly (Verdict | null)[],
+  redis: RedisResult | null,
 ): SimulationResult {
   const { scheduler, trace, history } = cluster
   const failure: SimulationFailure | null = cluster.failure
@@ -267,12 +317,13 @@ function resultOf(
     events: scheduler.count,
     operations: { ...history.counts },
     znodeOperations: { ...cluster.znodes.history.counts },
+    redis,
     readings: { ...cluster.znodes.readings },
     plan,
     ...faults,
-    undecided: verdicts
-      .flatMap((verdict) => verdict?.parts ?? [])
-      .filter(({ judgement }) => judgement === 'unknown').length,
+    undecided:
+      verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ judgement }) => judgement === 'unknown')
+        .length + (redis?.undecided ?? 0),
     history: history.events,
     znodeHistory: cluster.znodes.history.events,
   }

@@ -25,6 +25,10 @@ const options = {
     choices: REPLICATIONS,
     describe: 'Replication protocol. Default: craq',
   },
+  redis: {
+    type: 'boolean',
+    describe: 'Add Redis listeners, proxies and their clients; --no-redis: never. Default: in some seeds',
+  },
   duration: number('Virtual seconds with faults. Default: random for each seed'),
   plan: text('File with the faults, instead of those of the seed'),
   workers: numberOr(1, 'Threads'),
@@ -76,6 +80,7 @@ function toChoice(argv: SimArguments): SimChoice {
       ...(argv.chains === undefined ? {} : { chains: wholeWithin(argv.chains, '--chains', 1, 16) }),
       ...(argv.servers === undefined ? {} : { servers: wholeWithin(argv.servers, '--servers', 1, 16) }),
       ...(argv.replication === undefined ? {} : { replication: argv.replication }),
+      ...(argv.redis === undefined ? {} : { redis: argv.redis }),
       ...(argv.duration === undefined
         ? {}
         : { faultSeconds: wholeWithin(argv.duration, '--duration', 1, 100_000) }),

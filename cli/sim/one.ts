@@ -67,6 +67,7 @@ function describe(result: SimulationResult, seconds: number): void {
   )
   say(`  clients of the store: ${counts(operations)}`)
   say(`  clients of the coordinators: ${counts(znodeOperations)}`)
+  if (result.redis !== null) say(`  clients of Redis: ${counts(result.redis.operations)}`)
   if (result.undecided > 0) say(`  not decided by the checker: ${result.undecided} keys`)
   for (const line of faultLines(result)) say(line)
   if (failure !== null) say(`\n${whatFailed(failure)}`)

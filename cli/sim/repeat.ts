@@ -15,6 +15,7 @@ export function repeatCommand(
   if (options.clients !== undefined) words.push(`--clients ${options.clients}`)
   if (options.chains !== undefined) words.push(`--chains ${options.chains}`)
   if (options.replication !== undefined) words.push(`--replication ${options.replication}`)
+  if (options.redis !== undefined) words.push(options.redis ? '--redis' : '--no-redis')
   if (options.faultSeconds !== undefined) words.push(`--duration ${options.faultSeconds}`)
   if (planFile !== null) words.push(`--plan ${shellWord(planFile)}`)
   return words.join(' ')

@@ -77,4 +77,6 @@ export interface SourceEdit {
   readonly noticed: { readonly by: number; readonly within: number } | { readonly exploring: string }
   /** Kinds of faults to draw from, where all of them would need many more seeds. Default: all. */
   readonly faults?: string
+  /** Only Redis clients can notice it. */
+  readonly redis?: true
 }

@@ -3,6 +3,7 @@ import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
+import { REDIS_RULES } from './redis-rules.ts'
 import { SESSION_RULES } from './session-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
 import { ZNODE_RULES } from './znode-rules.ts'
@@ -14,6 +15,7 @@ export const BROKEN_RULES = {
   ...ORDER_RULES,
   ...DELEGATION_RULES,
   ...EXPIRY_RULES,
+  ...REDIS_RULES,
   ...SESSION_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,

@@ -36,6 +36,8 @@ export class SimProcess {
   readonly rng: Rng
   /** Number of this life. Callbacks of earlier lives do nothing. */
   life = 0
+  /** True: anything that the process does may settle promises. */
+  usesPromises = false
   #alive = false
   #crashListeners: (() => void)[] = []
   #held: (() => void)[] | null = null
@@ -177,6 +179,7 @@ export class SimProcess {
   #guarded(action: () => void): void {
     const outermost = !this.#acting
     this.#acting = true
+    if (this.usesPromises) this.kernel.scheduler.promised()
     try {
       action()
       this.kernel.ran?.(this)

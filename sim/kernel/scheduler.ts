@@ -36,6 +36,8 @@ export class Scheduler {
   readonly #heap: Occurrence[] = []
   /** Number of events so far. */
   count = 0
+  /** Waits until no promise can go on, where the platform can tell that. Null: `HOPS` applies. */
+  settle: (() => Promise<void>) | null = null
 
   get nowUs(): number {
     return this.#nowUs
@@ -97,6 +99,7 @@ export class Scheduler {
 
   async runPromises(): Promise<void> {
     this.#promised = false
+    if (this.settle !== null) return this.settle()
     for (let hop = 0; hop < HOPS; hop++) await null
   }
 

@@ -77,6 +77,8 @@ export class SimTransport {
     listens: boolean
     events: MessageEvents
     harsh?: HarshModel | null
+    /** The name that peers see. Default: that of the process, for a client with the number of its life. */
+    self?: string
   }) {
     this.#network = options.network
     this.#process = options.process
@@ -84,7 +86,7 @@ export class SimTransport {
     this.#events = options.events
     this.#harsh = options.harsh ?? null
     const { name, life } = options.process
-    this.#self = options.listens ? name : `${name}.${life}`
+    this.#self = options.self ?? (options.listens ? name : `${name}.${life}`)
     if (options.listens) this.#listen()
   }
 
@@ -106,6 +108,16 @@ export class SimTransport {
     if (toClient) this.#accepted.get(to)?.send(body)
     else if (this.#harsh === null) this.#linkTo(to).send(body)
     else this.#sendHarshly(this.#harsh, to, body)
+  }
+
+  /** Closes the link that was dialled to this peer. No event follows. */
+  hangUp(peer: string): void {
+    this.#dialled.get(peer)?.close()
+    this.#dialled.delete(peer)
+  }
+
+  hangUpAll(): void {
+    for (const peer of this.#dialled.keys()) this.hangUp(peer)
   }
 
   #sendHarshly(harsh: HarshModel, to: string, body: unknown): void {

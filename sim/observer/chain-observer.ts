@@ -32,6 +32,8 @@ interface Chain {
  * turn, of a server, and looks only at what that can have changed.
  */
 export class ChainObserver {
+  /** Is told each entry when the first replica calls it committed. */
+  onCommitted: (chain: string, entry: Entry) => void = () => {}
   readonly #sight: ClusterSight
   readonly #sync: boolean
   readonly #leasesHold: boolean
@@ -233,6 +235,7 @@ export class ChainObserver {
       if (seq > chain.log.last) {
         first ??= entry
         chain.log.push(entry, self)
+        this.onCommitted(replica.chain, entry)
       } else this.#checkSame(chain, entry, self)
     }
     this.#checkPosition(chain, log.commit, self)

@@ -24,16 +24,18 @@ import type { HostedReplica, MakeHost } from '../../runtime/server/replica-host.
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import { simProcedures } from '../client/procedures.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { SimLife } from '../control/session-platform.ts'
+import { SimLife, type SimSite } from '../control/session-platform.ts'
 import { SimMembership } from '../control/sim-membership.ts'
 import { type DiskModel, RottenLogError, SimDisk, SimLog } from '../kernel/disk.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
+import type { ServerExtension } from './extension.ts'
 import { SimMemory } from './sim-memory.ts'
 import { SimStore } from './sim-store.ts'
 import { DurableIndex, SimWal } from './sim-wal.ts'
+import { traceLeases, wordsOf } from './trace-lines.ts'
 import { borrowed, INTRUDER, userNamed } from './users.ts'
 
 /** Name of the door at which data servers accept each other and native clients. */
@@ -69,6 +71,8 @@ interface SimDataServerOptions {
   /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
   readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
+  /** Makes further parts of the server, anew for each life. */
+  readonly extend?: ((site: SimSite) => ServerExtension) | undefined
 }
 
 /**
@@ -116,6 +120,7 @@ export class SimDataServer {
   #directories = 1
   #server: DataServer | null = null
   #membership: SimMembership | null = null
+  #extension: ServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
    * Objections of the observer to answers about the newest committed version, by `askedOf`. A process that
@@ -242,13 +247,14 @@ export class SimDataServer {
     const site = { network, process }
     const life = new SimLife(site)
     const incarnation = this.#nextIncarnation()
+    this.#extension = this.#options.extend?.(site)
     const server = new DataServer(
       {
         id: this.id,
         incarnation,
         clusterId: this.clusterId,
         fsync: this.#fsync,
-        procedures: simProcedures,
+        procedures: this.#extension?.procedures ?? simProcedures,
         ...settings,
         ...(makeHost === undefined ? {} : { makeHost: makeHost(process) }),
         onStranger: (server) => this.#membership?.meet(server),
@@ -270,6 +276,7 @@ export class SimDataServer {
     this.#server = server
     traceLeases(server, process)
     server.listen(this.#carrier(transport), null)
+    this.#extension?.open(server)
     this.#membership = new SimMembership(site, {
       server,
       coordinators,
@@ -284,6 +291,7 @@ export class SimDataServer {
         httpPort: 1,
         zone: 'zone',
         dataId: `${this.id}-${this.#directories}`,
+        ...this.#extension?.registration,
       },
       nextIncarnation: () => this.#nextIncarnation(),
     })
@@ -312,6 +320,7 @@ export class SimDataServer {
           return process.wallMs()
         },
       },
+      ...(this.#extension && { stopwatchMs: this.#extension.stopwatchMs }),
       timers: process.timers,
       logger: traceLogger(process),
       atTurnEnd: (run) => process.atTurnEnd(run),
@@ -404,7 +413,8 @@ export class SimDataServer {
     const guessed = borrowed(this.#guesses, message)
     if (guessed !== null)
       server.incoming.onBatch(INTRUDER, { type: 'client', messages: [guessed] }, userNamed(INTRUDER))
-    const principal = this.#options.trustsClients === true ? MEMBER : userNamed(client)
+    const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
+    const principal = isMember ? MEMBER : userNamed(client)
     server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
   }
 
@@ -459,21 +469,3 @@ const askedOf = (chain: ChainId, asker: string, { epoch, query }: VersionQuery |
 /** Time in which the session can be closed where a coordinator listens. */
 const STOP_MS = 200
 const NOTHING = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const
-
-/** Gives each new or renewed lease of this life a line in the trace. */
-function traceLeases(server: DataServer, process: SimProcess): void {
-  const { trace, scheduler } = process.kernel
-  const renew = server.renewLease.bind(server)
-  server.renewLease = (untilMs) => {
-    const words = () =>
-      `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
-    trace.remark(scheduler.nowUs, process.name, words)
-    renew(untilMs)
-  }
-}
-
-function wordsOf(batch: Batch): string {
-  if (batch.type === 'chain')
-    return batch.items.map(({ chain, message }) => `${chain} ${message.type}/${message.epoch}`).join(', ')
-  return batch.messages.map((message) => `${message.type} ${message.call}`).join(', ')
-}

@@ -21,7 +21,8 @@ export class Tally {
     if (report.failure !== null) this.failures.push(report)
     this.virtualSeconds += report.virtualSeconds
     this.events += report.events
-    for (const { ok, failed, unknown } of [report.operations, report.znodeOperations]) {
+    const ofRedis = report.redis === null ? [] : [report.redis.operations]
+    for (const { ok, failed, unknown } of [report.operations, report.znodeOperations, ...ofRedis]) {
       this.ok += ok
       this.failed += failed
       this.unknown += unknown

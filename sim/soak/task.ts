@@ -17,6 +17,7 @@ export interface SeedReport {
   readonly events: number
   readonly operations: SimulationResult['operations']
   readonly znodeOperations: SimulationResult['znodeOperations']
+  readonly redis: SimulationResult['redis']
   readonly faultsDone: number
   readonly undecided: number
   /** The plan of a run that failed. */

@@ -138,6 +138,14 @@ describe('pure cores', () => {
       expect(await offencesOf({ 'sim/server/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
   })
 
+  test('the simulated Redis listener may use Buffer, but no clock; the teaching page may not', async () => {
+    const text = "import '../../runtime/a.ts'"
+    expect(await offencesOf({ 'sim/redis/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toEqual([])
+    expect(await offencesOf({ 'sim/server/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toHaveLength(1)
+    for (const line of ['setImmediate(f)', 'performance.now()', "import 'node:crypto'"])
+      expect(await offencesOf({ 'sim/redis/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
+  })
+
   test.each(['transport', 'runtime', 'compare/load', 'cli', 'test/chain'])('%s is not', async (folder) => {
     const text =
       "import { open } from 'node:fs/promises'\nimport pino from 'pino'\nexport const f = async () => Date.now()"

@@ -31,10 +31,13 @@ export async function hunt(cli: string, mutant: Mutant): Promise<Kill | null> {
   return kill
 }
 
-async function search(cli: string, { noticed, faults }: Mutant): Promise<Kill | null> {
+async function search(cli: string, { noticed, faults, redis }: Mutant): Promise<Kill | null> {
   if ('exploring' in noticed) return explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
-  const noted = await simulate(cli, { from: noticed.by, seeds: 1, faults })
-  return noted ?? simulate(cli, { from: 1, seeds: noticed.within, faults })
+  // The number of clients is named, so that every seed has data servers.
+  const clients = redis ? ['--redis'] : ['--clients', '8']
+  const chosen = [...clients, ...(faults === undefined ? [] : ['--faults', faults])]
+  const noted = await simulate(cli, chosen, { from: noticed.by, seeds: 1 })
+  return noted ?? simulate(cli, chosen, { from: 1, seeds: noticed.within })
 }
 
 async function explore(cli: string, words: readonly string[]): Promise<Kill | null> {
@@ -46,14 +49,9 @@ async function explore(cli: string, words: readonly string[]): Promise<Kill | nu
 
 async function simulate(
   cli: string,
-  {
-    seeds,
-    from,
-    faults,
-  }: { readonly seeds: number; readonly from: number; readonly faults: string | undefined },
+  chosen: readonly string[],
+  { seeds, from }: { readonly seeds: number; readonly from: number },
 ): Promise<Kill | null> {
-  // The number of clients is named, so that every seed has data servers.
-  const chosen = ['--clients', '8', ...(faults === undefined ? [] : ['--faults', faults])]
   const report = await reportOf<SimReport>(cli, [
     'sim',
     '--seeds',

@@ -112,7 +112,7 @@ const REGRESSIONS: readonly Regression[] = [
 describe('what once failed', () => {
   for (const { run, found } of REGRESSIONS) {
     test(`seed ${run.seed}: ${found}`, async () => {
-      const { failure } = await simulate(run)
+      const { failure } = await simulate({ redis: false, ...run })
       expect(failure).toBe(null)
     })
   }

@@ -1,0 +1,62 @@
+/** The rules of the Redis listener (REDIS, "Guarantees"), each with the edit that leaves it out. */
+import type { BrokenRule } from './rule.ts'
+
+const FOLDER = 'runtime/doors/redis'
+
+export const REDIS_RULES = {
+  'scan-ignores-moves': {
+    rule: 'a scan tells each chain the last move of slots that it knows',
+    source: {
+      file: `${FOLDER}/keyspace.ts`,
+      find: "{ type: 'scan', prefix, after, limit, lastMove }",
+      replace: "{ type: 'scan', prefix, after, limit }",
+      noticed: { by: 1, within: 40 },
+      faults: 'slot-moves',
+      redis: true,
+    },
+  },
+  'proxy-reorders': {
+    rule: 'a proxy forwards the writes of one connection in one lane',
+    source: {
+      file: `${FOLDER}/proxy-store.ts`,
+      find: 'const lanes = [this.#nextLane++]',
+      replace: 'const lanes: number[] = []',
+      noticed: { by: 1, within: 100 },
+      faults: 'slot-moves,reshape',
+      redis: true,
+    },
+  },
+  'silent-subscriber': {
+    rule: 'a subscriber that would miss keyspace events is disconnected',
+    source: {
+      file: `${FOLDER}/keyspace-events.ts`,
+      find: 'if (!changes.isSupported || !/[KE]/.test(this.classes)) return',
+      replace: "if (reason !== '') return",
+      noticed: { by: 1, within: 40 },
+      faults: 'operator',
+      redis: true,
+    },
+  },
+  'silence-keeps-caches': {
+    rule: 'a server that hears nothing of a chain flushes the caches of its clients',
+    source: {
+      file: `${FOLDER}/tracking.ts`,
+      find: '>= SILENCE_MS) this.onLost()',
+      replace: '< 0) this.onLost()',
+      noticed: { by: 1, within: 400 },
+      faults: 'partition,one-way',
+      redis: true,
+    },
+  },
+  'multi-untracked': {
+    rule: 'reads within MULTI are tracked',
+    source: {
+      file: `${FOLDER}/pipeline.ts`,
+      find: 'if (batch.isTracked && chain !== null)',
+      replace: 'if (batch.isTracked && chain !== null && transaction === null)',
+      noticed: { by: 1, within: 20 },
+      faults: 'none',
+      redis: true,
+    },
+  },
+} as const satisfies Readonly<Record<string, BrokenRule>>

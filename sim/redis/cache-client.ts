@@ -1,0 +1,126 @@
+/** A client with a client-side cache, in any mode of CLIENT TRACKING. */
+
+import type { Key } from '../../protocol/ids.ts'
+import { areaOf, inDatabase } from '../../runtime/doors/redis/databases.ts'
+import type { RedisConnection } from './connection.ts'
+import type { RedisContext } from './context.ts'
+import { type Debt, ListeningClient } from './listening-client.ts'
+import { comparable, type ModelInput } from './model.ts'
+import { type DrawnCommand, keysIn } from './operation.ts'
+import { isError, NULL, type Reply, textsIn } from './resp.ts'
+import { BY_TYPE, COMMON, GENERIC } from './templates.ts'
+
+interface Cached {
+  readonly input: ModelInput
+  readonly keys: readonly Key[]
+  readonly replies: string
+  readonly askedUs: number
+  /** The invalidation that the server owes, because the replies are no longer true. */
+  debt: Debt | null
+}
+
+const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
+const READS_PER_ROUND = 2
+
+export class CacheClient extends ListeningClient {
+  protected readonly rule = 'a cached key that changes is invalidated'
+  #cache: Cached[] = []
+  #database = 0
+  #isOptIn = false
+  /** The connection whose tracking was confirmed. */
+  #tracked: RedisConnection | null = null
+
+  constructor(context: RedisContext, name: string) {
+    super(context, name)
+    context.changeListeners.push(({ key }) => this.#onChange(key))
+  }
+
+  protected greet(connection: RedisConnection): void {
+    const { rng, context } = this
+    const mode = rng.pick(MODES)
+    const databases = context.isProxy(connection.server)
+      ? context.groups.inUse.map(({ database }) => database)
+      : []
+    this.#cache = []
+    this.#database = rng.pick([0, ...databases])
+    this.#isOptIn = mode.includes('OPTIN')
+    this.#tracked = null
+    connection.onPush = ([, names]) => this.#invalidate(names)
+    connection.send(['hello', '3'])
+    connection.send(this.#database === 0 ? ['readonly'] : ['select', `${this.#database}`])
+    connection.send(['client', 'tracking', 'on', ...mode], (reply) => {
+      if (reply === '+OK') this.#tracked = connection
+      else connection.close()
+    })
+  }
+
+  #invalidate(names: Reply | undefined): void {
+    const keys = new Set(textsIn(names).map((name) => areaOf(this.#database) + name))
+    this.#cache =
+      names === NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
+  }
+
+  protected async work(connection: RedisConnection): Promise<readonly Debt[]> {
+    if (this.#tracked === connection && this.context.phase !== 'ending')
+      for (let i = 0; i < READS_PER_ROUND; i++)
+        this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
+    for (const cached of this.#cache) cached.debt ??= this.#debtFor(cached)
+    return this.#cache.flatMap(({ debt }) => debt ?? [])
+  }
+
+  /** Reads a cached key again at the moment of its change, so that the reply races with the invalidation. */
+  #onChange(key: Key): void {
+    const connection = this.#tracked
+    if (connection === null || !this.#cache.some(({ keys }) => keys.includes(key)) || this.rng.chance(0.5))
+      return
+    const words = ['exists', inDatabase(key).name]
+    const command = { words, modelWords: words, writes: false, keys: [key], timesToLive: [] }
+    this.after(0, () => this.#read(connection, [command]))
+  }
+
+  /** Reads with one command, or within MULTI, as the cache of rueidis does. */
+  #read(connection: RedisConnection, commands: readonly DrawnCommand[]): void {
+    const isTransaction = commands.length > 1
+    const input = { commands, area: areaOf(this.#database), protocol: 3 } as const
+    const askedUs = this.context.nowUs
+    const sent = commands.map(({ words }) => words)
+    const requests = isTransaction ? [['multi'], ...sent, ['exec']] : sent
+    const keep = (reply: Reply | null) => {
+      const replies = isTransaction && Array.isArray(reply) ? reply : [reply ?? NULL]
+      if (reply === null || replies.some(isError)) return
+      this.#cache.push({
+        input,
+        keys: keysIn(input),
+        replies: comparable(commands, replies),
+        askedUs,
+        debt: null,
+      })
+    }
+    if (this.#isOptIn) connection.send(['client', 'caching', 'yes'])
+    for (const [i, words] of requests.entries())
+      connection.send(words, i === requests.length - 1 ? keep : undefined)
+  }
+
+  #drawReads(count: number): DrawnCommand[] {
+    const { rng, context } = this
+    const { database, tags, type } = context.groups.of(this.#database)
+    const target = { database, tags: [rng.pick(tags)] }
+    const reads: DrawnCommand[] = []
+    while (reads.length < count) {
+      const command = context.groups.draw(rng, rng.pick(rng.pick([COMMON, BY_TYPE[type], GENERIC])), target)
+      if (!command.writes) reads.push(command)
+    }
+    return reads
+  }
+
+  #debtFor({ input, keys, replies, askedUs }: Cached): Debt | null {
+    const { committed, model } = this.context
+    if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
+    if (comparable(input.commands, model.run(input, committed.now).replies) === replies) return null
+    const asked = input.commands.map(({ words }) => words.join(' ')).join('; ')
+    return {
+      pings: 0,
+      what: `that ${asked}, asked at ${(askedUs / 1e6).toFixed(6)}, is no longer ${replies}`,
+    }
+  }
+}

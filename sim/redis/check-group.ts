@@ -1,0 +1,50 @@
+import { planOf } from '../checker/event-list.ts'
+import { Budget } from '../checker/limits.ts'
+import { search } from '../checker/search.ts'
+import { GroupMachine } from './group-machine.ts'
+import type { RedisModel } from './model.ts'
+import { describeOperation, type RedisOperation } from './operation.ts'
+
+export type GroupVerdict =
+  | { readonly outcome: 'linearizable' | 'unknown' }
+  | { readonly outcome: 'not-linearizable'; readonly details: string }
+
+/** Effort for one group, in configurations of the search. Nearly all need fewer than two hundred. */
+const CONFIGURATIONS_MAX = 30_000
+
+/**
+ * Looks for an order of a group's operations that agrees with real time, with the order of each connection
+ * and with the model.
+ */
+export function checkGroup(
+  model: RedisModel,
+  history: readonly RedisOperation[],
+  clockErrorUs: number,
+): GroupVerdict {
+  const counts = ({ outcome, commands }: RedisOperation) =>
+    outcome === 'done' || (outcome === 'open' && commands.some(({ writes }) => writes))
+  const counted = history.filter(counts)
+  const plan = planOf(
+    counted.map(({ client, callUs, returnUs }, id) => ({
+      id,
+      process: `${client} ${id}`,
+      input: id,
+      output: null,
+      call: callUs,
+      return: returnUs,
+    })),
+  )
+  const operations = plan.operations.flatMap(({ id }) => counted[id] ?? [])
+  const machine = new GroupMachine(model, operations, clockErrorUs)
+  const found = search(plan, machine, new Budget({ configurationsMax: CONFIGURATIONS_MAX }), 'redis')
+  if (found.outcome !== 'not-linearizable') return { outcome: found.outcome }
+  const explained = found.path.flatMap((index) => operations[index] ?? [])
+  const rest = counted.filter((operation) => !explained.includes(operation))
+  const details = [
+    'the longest order that explains the replies:',
+    ...explained.map(describeOperation),
+    `then the keys hold ${machine.describe(found.stateAfter)}, and none of these can come next:`,
+    ...rest.slice(0, 12).map(describeOperation),
+  ]
+  return { outcome: 'not-linearizable', details: details.join('\n') }
+}

@@ -1,0 +1,120 @@
+import type { FurtherClient } from '../client/further-client.ts'
+import { SimLife, type SimSite } from '../control/session-platform.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { RedisConnection } from './connection.ts'
+import type { RedisContext } from './context.ts'
+import { PORT, REPLICA_PORT } from './listener.ts'
+import { isRefusal, isUncertain, movedTo, type Reply, type Words } from './resp.ts'
+
+/** A client closes a connection that has answered nothing for this long: from, to. */
+const PATIENCE_MS = [1_000, 15_000] as const
+/** Clients rest this many times longer while the cluster recovers, which may take minutes. */
+const SLOWER_WHEN_HEALED = 4
+export const RETRY_MS = 200
+
+/** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
+export abstract class RedisClient implements FurtherClient {
+  readonly name: string
+  /** What the client still waits for; null: it has done its last checks. */
+  waitsFor: string | null = 'a reply'
+  protected readonly context: RedisContext
+  protected readonly rng: Rng
+  readonly #site: SimSite
+  readonly #patienceMs: number
+  #life: SimLife
+  #connections = new Map<string, RedisConnection>()
+  #wake: (() => void) | null = null
+
+  constructor(context: RedisContext, name: string) {
+    const { cluster } = context
+    const process = cluster.addProcess(name)
+    process.usesPromises = true
+    this.name = name
+    this.context = context
+    this.rng = process.rng.fork('work')
+    this.#site = { process, network: cluster.network }
+    this.#life = new SimLife(this.#site)
+    this.#patienceMs = this.rng.scale(...PATIENCE_MS)
+    context.reconfigurationListeners.push(() => this.#hurry())
+  }
+
+  protected abstract round(): Promise<void>
+  /** Checks that everything works again after the faults. The run fails if this never ends. */
+  protected abstract lastRound(): Promise<void>
+  /** Sends the first requests of a new connection. */
+  protected abstract greet(connection: RedisConnection): void
+
+  start(): void {
+    this.#site.process.start(() => {
+      this.#life = new SimLife(this.#site)
+      this.#connections = new Map()
+      this.#wake = null
+      this.#work().catch(this.#life.onBug)
+    })
+  }
+
+  burst(_requests: number): void {}
+
+  async #work(): Promise<void> {
+    while (this.context.phase !== 'ending') await this.round()
+    await this.lastRound()
+    this.waitsFor = null
+  }
+
+  protected after(ms: number, run: () => void): void {
+    this.#life.timers.after(ms, run)
+  }
+
+  protected sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve))
+  }
+
+  /** Rests between two rounds. A reconfiguration ends the rest, because most faults show during one. */
+  protected rest([from, to]: readonly [number, number]): Promise<void> {
+    const ms = this.rng.scale(from, to) * (this.context.phase === 'faults' ? 1 : SLOWER_WHEN_HEALED)
+    return new Promise((resolve) => {
+      this.#wake = resolve
+      this.after(ms, resolve)
+    })
+  }
+
+  #hurry(): void {
+    if (this.#wake !== null) this.after(this.rng.scale(1, 200), this.#wake)
+    this.#wake = null
+  }
+
+  /** Draws the address of a proxy, or of any server. */
+  protected anyAddress(which: 'proxy' | 'master' | 'any port'): string {
+    const { servers, isProxy } = this.context
+    const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
+    return `${server}:${which === 'any port' && this.rng.chance(0.3) ? REPLICA_PORT : PORT}`
+  }
+
+  /** Returns the connection to this address, and dials if there is none. */
+  protected connectionTo(address: string): RedisConnection {
+    const known = this.#connections.get(address)
+    if (known?.isOpen) return known
+    const connection = new RedisConnection(this.#site, {
+      address,
+      patienceMs: () => (this.context.phase === 'faults' ? this.#patienceMs : null),
+      onSent: ([name = '']) => this.context.sent.add(name),
+    })
+    this.#connections.set(address, connection)
+    this.greet(connection)
+    return connection
+  }
+
+  /** Repeats a request, which may be repeated, until it succeeds. It follows `MOVED`. */
+  protected async insist(first: string, words: Words): Promise<Reply> {
+    for (let address = first; ; await this.sleep(RETRY_MS)) {
+      const reply = await this.connectionTo(address).ask(words)
+      if (reply !== null && !isRefusal(reply) && !isUncertain(reply)) return reply
+      this.waitsFor = `${words.join(' ')} at ${address}, which answers ${reply}`
+      address = movedTo(reply) ?? first
+    }
+  }
+
+  protected fail(rule: string, words: string): void {
+    this.context.fail(this.name, rule, words)
+  }
+}

@@ -1,0 +1,64 @@
+import { MemoryStore } from '../../chain/memory-store.ts'
+import { isReserved } from '../../protocol/collections.ts'
+import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
+import { asSeq, type Key } from '../../protocol/ids.ts'
+import type { ModelKeys } from './model.ts'
+
+/** A committed write of a key that clients see. */
+export interface KeyChange extends Write {
+  readonly atUs: number
+  readonly chain: string
+}
+
+/** The true keys of the cluster over time, from the entries that the observer has seen committed. */
+export class CommittedKeys {
+  readonly #changes = new Map<Key, KeyChange[]>()
+  readonly #store = new MemoryStore()
+  #entries = 0
+
+  /** The keys as they are now. */
+  readonly now: ModelKeys = {
+    newest: (key) => this.#store.get(key),
+    newestFrom: (options) => this.#store.scan(options),
+  }
+
+  /** Adds the next entry of a chain. A move of slots changes no key. */
+  add(chain: string, { epoch, writes, copied }: Entry, atUs: number): KeyChange[] {
+    if (copied !== undefined || writes.length === 0) return []
+    this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })
+    const changes = writes.filter(({ key }) => !isReserved(key)).map((write) => ({ atUs, chain, ...write }))
+    for (const change of changes) {
+      const earlier = this.#changes.get(change.key)
+      if (earlier === undefined) this.#changes.set(change.key, [change])
+      else earlier.push(change)
+    }
+    return changes
+  }
+
+  /** All keys that were ever written. */
+  get keys(): Key[] {
+    return [...this.#changes.keys()]
+  }
+
+  changedSince(key: Key, sinceUs: number): boolean {
+    return (this.#changes.get(key)?.at(-1)?.atUs ?? -1) >= sinceUs
+  }
+
+  /** Whether a key has existed all the time since then, and could not expire. */
+  stayedSince(key: Key, sinceUs: number): boolean {
+    return this.#statesSince(key, sinceUs).every(
+      (state) => state?.value != null && state.expiresAtWallMs === 0,
+    )
+  }
+
+  existedSince(key: Key, sinceUs: number): boolean {
+    return this.#statesSince(key, sinceUs).some((state) => state?.value != null)
+  }
+
+  /** Returns the last change before that time, and all later ones. Undefined: there was none before. */
+  #statesSince(key: Key, sinceUs: number): (KeyChange | undefined)[] {
+    const changes = this.#changes.get(key) ?? []
+    const last = changes.findLastIndex(({ atUs }) => atUs < sinceUs)
+    return [changes[last], ...changes.slice(last + 1)]
+  }
+}

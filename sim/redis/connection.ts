@@ -1,0 +1,112 @@
+import type { Timer } from '../../protocol/timers.ts'
+import { SimLife, type SimSite } from '../control/session-platform.ts'
+import type { Link } from '../kernel/connection.ts'
+import { encodeRequest, type Reply, readReply, type Words } from './resp.ts'
+
+interface ConnectionOptions {
+  /** `server:port`. */
+  readonly address: string
+  /** Returns how long the client waits for a reply before it closes the connection; null: for ever. */
+  patienceMs(): number | null
+  onSent(words: Words): void
+}
+
+const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
+/** Share of the writes to a connection that arrive in two pieces. */
+const SPLIT_SHARE = 0.1
+
+/** A client's end of a Redis connection. */
+export class RedisConnection {
+  readonly address: string
+  readonly server: string
+  isOpen = true
+  /** Receives what the server says by itself. */
+  onPush: (message: readonly Reply[]) => void = () => {}
+  readonly #site: SimSite
+  readonly #life: SimLife
+  readonly #options: ConnectionOptions
+  readonly #link: Link
+  readonly #waiting: ((reply: Reply | null) => void)[] = []
+  #input = ''
+  #output = ''
+  #timeout: Timer | null = null
+
+  constructor(site: SimSite, options: ConnectionOptions) {
+    const [server = '', port = ''] = options.address.split(':')
+    this.address = options.address
+    this.server = server
+    this.#site = site
+    this.#life = new SimLife(site)
+    this.#options = options
+    this.#link = site.network.dial(site.process, server, port, {
+      onReceive: (body) => this.#onText(String(body)),
+      onDown: () => this.close(),
+    })
+  }
+
+  /**
+   * Sends a request, together with all others of this moment. `onReply` is called in the order of the
+   * connection's bytes, so before any later push. It gets null if the connection ends first.
+   */
+  send(words: Words, onReply: (reply: Reply | null) => void = () => {}): void {
+    if (!this.isOpen) return onReply(null)
+    this.#site.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
+    this.#options.onSent(words)
+    if (this.#output === '') this.#life.timers.after(0, () => this.#flush())
+    this.#output += encodeRequest(words)
+    if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
+  }
+
+  ask(words: Words): Promise<Reply | null> {
+    return new Promise((resolve) => this.send(words, resolve))
+  }
+
+  close(): void {
+    if (!this.isOpen) return
+    this.#site.process.note('has lost', () => this.address)
+    this.isOpen = false
+    this.#link.close()
+    this.#timeout?.cancel()
+    for (const onReply of this.#waiting.splice(0)) onReply(null)
+  }
+
+  #flush(): void {
+    const { rng } = this.#site.process
+    const text = this.#output
+    const cut = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
+    this.#output = ''
+    if (cut > 0) this.#link.send(text.slice(0, cut))
+    this.#link.send(text.slice(cut))
+  }
+
+  #restartTimeout(): void {
+    const ms = this.#waiting.length === 0 ? null : this.#options.patienceMs()
+    this.#timeout?.cancel()
+    if (ms === null) return
+    this.#timeout = this.#life.timers.after(ms, () => {
+      if (this.#options.patienceMs() !== null) this.close()
+    })
+  }
+
+  #onText(text: string): void {
+    this.#input += text
+    for (
+      let next = readReply(this.#input, 0);
+      next !== null && this.isOpen;
+      next = readReply(this.#input, 0)
+    ) {
+      const { reply, end } = next
+      this.#input = this.#input.slice(end)
+      this.#site.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)
+      if (typeof reply !== 'string' && PUSHES.includes(String(reply[0]))) this.onPush(reply)
+      else this.#onReply(reply)
+    }
+  }
+
+  #onReply(reply: Reply): void {
+    const onReply = this.#waiting.shift()
+    if (onReply === undefined) throw new Error(`${this.address} answers no request: ${JSON.stringify(reply)}`)
+    this.#restartTimeout()
+    onReply(reply)
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * The model of one group of keys, as the checker's search needs it. A key may expire at any moment near its
+ * time, without an operation. So a state of the search is the set of all contents that the keys may have.
+ */
+import { partIn, partsOf, rootOf } from '../../protocol/collections.ts'
+import type { Mutation, Versioned } from '../../protocol/commands.ts'
+import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
+import { momentOf } from '../../runtime/doors/redis/space.ts'
+import { IMPOSSIBLE, type Machine, StepCache } from '../checker/machine.ts'
+import { comparable, MODEL_WALL_MS, type ModelKeys, type RedisModel } from './model.ts'
+import { keysIn, type RedisOperation } from './operation.ts'
+
+type Content = ReadonlyMap<Key, Versioned>
+
+/** A key can expire from `earliestUs` on, and is gone for every operation that is called after `latestUs`. */
+interface ExpiryWindow {
+  readonly earliestUs: number
+  readonly latestUs: number
+}
+
+export class GroupMachine implements Machine {
+  readonly start: number
+  readonly bytes = 0
+  readonly #model: RedisModel
+  readonly #operations: readonly RedisOperation[]
+  readonly #keys: readonly (readonly Key[])[]
+  readonly #after: readonly number[]
+  /** The windows of expiry, by the time that the model stores with a key. */
+  readonly #windows = new Map<number, ExpiryWindow>()
+  readonly #states: (readonly Content[])[] = []
+  readonly #numbers = new Map<string, number>()
+  readonly #steps: StepCache
+
+  /**
+   * @param operations - in the order of the search's plan.
+   * @param clockErrorUs - no wall clock of a server was further from the true time.
+   */
+  constructor(model: RedisModel, operations: readonly RedisOperation[], clockErrorUs: number) {
+    this.#model = model
+    this.#operations = operations
+    this.#keys = operations.map(keysIn)
+    // A write with an unknown outcome is exempt from the order of its connection.
+    this.#after = operations.map(({ connection, outcome }, i) =>
+      outcome === 'open'
+        ? -1
+        : operations.findLastIndex((other, j) => j < i && other.connection === connection),
+    )
+    for (const { commands, callUs, returnUs } of operations)
+      for (const { ms, codeMs } of commands.flatMap(({ timesToLive }) => timesToLive))
+        this.#windows.set(MODEL_WALL_MS + codeMs, {
+          earliestUs: callUs + ms * 1000 - 2 * clockErrorUs,
+          latestUs: returnUs + ms * 1000 + 2 * clockErrorUs,
+        })
+    this.#steps = new StepCache(operations.length, (state, index) => this.#step(state, index))
+    this.start = this.#numberOf([new Map()])
+  }
+
+  step(state: number, index: number): number {
+    return this.#steps.step(state, index)
+  }
+
+  #step(state: number, index: number): number {
+    const operation = this.#operations[index]
+    if (operation === undefined) return IMPOSSIBLE
+    const { commands, outcome } = operation
+    const seen = outcome === 'open' ? null : comparable(commands, operation.replies)
+    const next: Content[] = []
+    for (const before of this.#states[state] ?? [])
+      for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? [])) {
+        const { replies, writes } = this.#model.run(operation, keysOf(content), index + 1)
+        if (seen === null || seen === comparable(commands, replies)) next.push(changed(content, writes))
+      }
+    return next.length === 0 ? IMPOSSIBLE : this.#numberOf(next)
+  }
+
+  /** Returns the contents that an operation may find, where some of its keys may have expired. */
+  #withExpiries(content: Content, { callUs, returnUs }: RedisOperation, keys: readonly Key[]): Content[] {
+    let contents = [content]
+    for (const key of keys) {
+      const window = this.#windows.get(content.get(key)?.expiresAtWallMs ?? 0)
+      if (window === undefined || returnUs < window.earliestUs) continue
+      const without = contents.map((each) => changed(each, [{ type: 'delete', key }]))
+      contents = callUs > window.latestUs ? without : [...contents, ...without]
+    }
+    return contents
+  }
+
+  #numberOf(contents: readonly Content[]): number {
+    const distinct = new Map(contents.map((content) => [textOf(content), content]))
+    const text = [...distinct.keys()].sort().join(' or ')
+    const number = this.#numbers.get(text) ?? this.#states.push([...distinct.values()]) - 1
+    this.#numbers.set(text, number)
+    return number
+  }
+
+  isRead(index: number): boolean {
+    const operation = this.#operations[index]
+    return operation?.outcome === 'done' && operation.commands.every(({ writes }) => !writes)
+  }
+
+  mayNotice(next: number, open: number): boolean {
+    // An operation on several keys may notice several open ones, which come one after the other before it.
+    if (this.#operations[next]?.outcome === 'open') return true
+    return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
+  }
+
+  after(index: number): number {
+    return this.#after[index] ?? -1
+  }
+
+  describe(state: number): string {
+    return (this.#states[state] ?? []).map(textOf).join(' or ')
+  }
+}
+
+const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))
+
+const keysOf = (content: Content): ModelKeys => ({
+  newest: (key) => content.get(key) ?? null,
+  newestFrom: ({ prefix, after, limit }) =>
+    sorted(content)
+      .filter(([key]) => key.startsWith(prefix) && (after === null || key > after))
+      .slice(0, limit)
+      .map(([key, item]) => ({ key, ...item })),
+})
+
+const textOf = (content: Content): string =>
+  JSON.stringify(
+    sorted(content).map(([key, { value, expiresAtWallMs }]) => [
+      key,
+      Buffer.from(value).toString('latin1'),
+      expiresAtWallMs,
+    ]),
+  )
+
+/** Applies changes, and drops the parts of collections that no longer exist. */
+function changed(before: Content, writes: readonly Mutation[]): Content {
+  if (writes.length === 0) return before
+  const content = new Map(before)
+  for (const write of writes) {
+    if (write.type === 'delete') {
+      content.delete(write.key)
+      continue
+    }
+    const { key, value, expiry } = write
+    const kept = content.get(key)?.expiresAtWallMs ?? asMillis(0)
+    const expiresAtWallMs = expiry.type === 'keep' ? kept : momentOf(expiry, MODEL_WALL_MS)
+    content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
+  }
+  for (const key of content.keys()) {
+    const part = partIn(key)
+    if (part === null) continue
+    const root = rootOf(content.get(part.key)?.value ?? new Uint8Array())
+    if (root === null || partsOf(part.key, root.born) !== part.siblings) content.delete(key)
+  }
+  return content
+}

@@ -1,0 +1,211 @@
+/** A client that sends pipelines of commands, transactions and scripts, and records what it is told. */
+import { areaOf } from '../../runtime/doors/redis/databases.ts'
+import { RETRY_MS, RedisClient } from './client.ts'
+import type { RedisConnection } from './connection.ts'
+import type { RedisContext } from './context.ts'
+import type { RedisGroup, Target } from './key-groups.ts'
+import { PORT } from './listener.ts'
+import type { DrawnCommand, RedisOperation } from './operation.ts'
+import { isError, isRefusal, isUncertain, movedTo, NULL, type Reply } from './resp.ts'
+import { BY_TYPE, COMMON, GENERIC, KEYLESS, OF_CLUSTER, READ_ALL, REFUSED } from './templates.ts'
+
+export interface KeyClientOptions {
+  /** A plain client uses a proxy. A cluster client follows `MOVED`, and also reads at replicas. */
+  readonly mode: 'plain' | 'cluster'
+  readonly database: number
+  readonly thinkMs: readonly [number, number]
+}
+
+const PIPELINE_MAX = 8
+const BURST_MAX = 40
+
+export class KeyClient extends RedisClient {
+  readonly #options: KeyClientOptions
+  readonly #protocol = this.rng.pick([2, 3] as const)
+  /** The address that `MOVED` has named for each hash tag. */
+  readonly #masters = new Map<string, string>()
+  #home: string | null = null
+  #burst = 0
+
+  constructor(context: RedisContext, name: string, options: KeyClientOptions) {
+    super(context, name)
+    this.#options = options
+  }
+
+  override burst(requests: number): void {
+    this.#burst = Math.min(requests, BURST_MAX)
+  }
+
+  protected greet(connection: RedisConnection): void {
+    const { mode, database } = this.#options
+    connection.send(['hello', `${this.#protocol}`])
+    if (database !== 0) connection.send(['select', `${database}`])
+    if (mode === 'cluster' && this.rng.chance(0.8)) connection.send(['readonly'])
+  }
+
+  protected async round(): Promise<void> {
+    const { rng } = this
+    await this.rest(this.#options.thinkMs)
+    const side = rng.below(2)
+    const connection = this.#connectionFor(this.#group.tags[side] ?? '')
+    const length = Math.max(this.#burst, rng.scale(1, PIPELINE_MAX))
+    const gapMs = this.#burst > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
+    this.#burst = 0
+    const answered: Promise<unknown>[] = []
+    for (let i = 0; i < length && connection.isOpen; i++) {
+      answered.push(this.#sendAny(connection, side))
+      if (gapMs > 0) await this.sleep(gapMs * rng.fraction())
+    }
+    await Promise.all(answered)
+    if (rng.chance(0.1)) await this.#checkAndSet(connection, side)
+    if (rng.chance(0.02)) await this.#leave(connection)
+    if (!connection.isOpen) this.#forget(connection.address)
+  }
+
+  /** Every server takes a write, and every key of this client's groups can be read. */
+  protected async lastRound(): Promise<void> {
+    const { servers, isProxy, groups } = this.context
+    for (const server of servers)
+      if (this.#options.mode === 'cluster' || isProxy(server))
+        await this.insist(`${server}:${PORT}`, ['set', `${this.name} at ${server}`, 'well'])
+    for (const group of groups.all.filter(({ operations }) => operations[0]?.client === this.name))
+      for (const tag of group.tags) await this.#readAll(group, tag)
+  }
+
+  async #readAll(group: RedisGroup, tag: string): Promise<void> {
+    const templates = [
+      'get $s',
+      'get $n',
+      ...['$a', '$b'].map((key) => READ_ALL[group.type].replace('$', key)),
+    ]
+    const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
+    for (; ; await this.sleep(RETRY_MS)) {
+      this.waitsFor = `the keys of ${tag}`
+      const { outcome } = await this.#perform(this.#connectionFor(tag), group, commands)
+      if (outcome === 'done') return
+    }
+  }
+
+  get #group(): RedisGroup {
+    return this.context.groups.of(this.#options.database)
+  }
+
+  #connectionFor(tag: string): RedisConnection {
+    const isPlain = this.#options.mode === 'plain'
+    if (this.#home === null || this.rng.chance(isPlain ? 0.05 : 0.3))
+      this.#home = this.anyAddress(isPlain ? 'proxy' : 'any port')
+    const master = this.rng.chance(0.8) ? this.#masters.get(tag) : undefined
+    return this.connectionTo(master ?? this.#home)
+  }
+
+  #forget(address: string): void {
+    if (this.#home === address) this.#home = null
+    for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
+  }
+
+  async #leave(connection: RedisConnection): Promise<void> {
+    await connection.ask([this.rng.pick(['quit', 'reset'])])
+    connection.close()
+  }
+
+  /** Draws the keys of a request. A proxy also takes keys of two slots together, if one chain has both. */
+  #targetIn({ database, tags }: RedisGroup, connection: RedisConnection, side: number): Target {
+    if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
+    return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
+  }
+
+  #draw(template: string, target: Target): DrawnCommand {
+    return this.context.groups.draw(this.rng, template, target)
+  }
+
+  #drawCommands(group: RedisGroup, target: Target, count: number): DrawnCommand[] {
+    const tables = [COMMON, COMMON, BY_TYPE[group.type], BY_TYPE[group.type], GENERIC]
+    return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
+  }
+
+  #sendAny(connection: RedisConnection, side: number): Promise<unknown> {
+    if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
+    const group = this.#group
+    const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
+    const commands = this.#drawCommands(group, this.#targetIn(group, connection, side), count)
+    if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)
+    // The checker never hears of a discarded transaction, so any effect of it is a wrong history.
+    for (const words of [['multi'], ...commands.map(({ words }) => words)]) connection.send(words)
+    return connection.ask(['discard'])
+  }
+
+  async #sendKeyless(connection: RedisConnection): Promise<void> {
+    const isOfCluster = !this.context.isProxy(connection.server) && this.rng.chance(0.2)
+    const table = this.rng.chance(0.1) ? REFUSED : isOfCluster ? OF_CLUSTER : KEYLESS
+    const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
+    const reply = await connection.ask(words)
+    if (isUncertain(reply) || isRefusal(reply) || isError(reply) === (table === REFUSED)) return
+    this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
+  }
+
+  /** Reads a watched key, and sends a transaction later. If that runs, the key still has the same value. */
+  async #checkAndSet(connection: RedisConnection, side: number): Promise<void> {
+    const group = this.#group
+    const target = this.#targetIn(group, connection, side)
+    const template = this.rng.pick(['get $s', 'get $n', READ_ALL[group.type].replace('$', '$a')])
+    const read = this.#draw(template, target)
+    const watching = connection.ask(['watch', read.words[1] ?? ''])
+    const { outcome, replies } = await this.#perform(connection, group, [read])
+    if ((await watching) === '+OK' && outcome === 'done') {
+      await this.sleep(this.rng.scale(1, 300))
+      const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
+      if (operation.outcome === 'done') {
+        operation.commands = [read, ...operation.commands]
+        operation.replies = [...replies, ...operation.replies]
+      }
+    }
+    await connection.ask(['unwatch'])
+  }
+
+  /** Sends one command, or several as a transaction, and records the operation. */
+  #perform(
+    connection: RedisConnection,
+    group: RedisGroup,
+    commands: readonly DrawnCommand[],
+  ): Promise<RedisOperation> {
+    const operation: RedisOperation = {
+      client: this.name,
+      commands,
+      area: areaOf(group.database),
+      protocol: this.#protocol,
+      connection,
+      callUs: this.context.nowUs,
+      returnUs: Number.POSITIVE_INFINITY,
+      outcome: connection.isOpen ? 'open' : 'refused',
+      replies: [],
+    }
+    group.operations.push(operation)
+    const sent = commands.map(({ words }) => words)
+    const requests = sent.length === 1 ? sent : [['multi'], ...sent, ['exec']]
+    return new Promise((resolve) => {
+      for (const [i, words] of requests.entries())
+        connection.send(words, (reply) => {
+          const master = movedTo(reply)
+          const tag = /\{.*\}/.exec(commands[0]?.keys[0] ?? '')?.[0]
+          if (master !== null && tag !== undefined) this.#masters.set(tag, master)
+          if (i < requests.length - 1) return
+          this.#onReply(operation, reply)
+          resolve(operation)
+        })
+    })
+  }
+
+  #onReply(operation: RedisOperation, reply: Reply | null): void {
+    if (reply === null || isUncertain(reply)) return
+    const isTransaction = operation.commands.length > 1
+    operation.returnUs = this.context.nowUs
+    operation.outcome = isRefusal(reply) || (isTransaction && reply === NULL) ? 'refused' : 'done'
+    operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
+    // A script that this server did not know has done nothing, but the rest of its transaction has run.
+    const ran = operation.replies.map((each) => !isRefusal(each))
+    if (operation.outcome === 'done' && ran.includes(false)) {
+      operation.commands = operation.commands.filter((_, i) => ran[i])
+      operation.replies = operation.replies.filter((_, i) => ran[i])
+    }
+  }
+}

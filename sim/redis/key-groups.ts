@@ -1,0 +1,106 @@
+import { asKey, type Key } from '../../protocol/ids.ts'
+import { areaOf } from '../../runtime/doors/redis/databases.ts'
+import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
+import { sha1 } from '../../runtime/doors/redis/sha1.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { DrawnCommand, RedisOperation, TimeToLive } from './operation.ts'
+import { BY_TYPE, SCRIPTS } from './templates.ts'
+
+/** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
+export interface RedisGroup {
+  readonly database: number
+  readonly type: keyof typeof BY_TYPE
+  readonly tags: readonly [string, string]
+  readonly operations: RedisOperation[]
+}
+
+/** The keys for which a template is filled in. Where there are several tags, each key draws one. */
+export interface Target {
+  readonly database: number
+  readonly tags: readonly string[]
+}
+
+/** A new group takes over after this many operations, because the checker's work grows fast. */
+const OPERATIONS_MAX = 80
+/** A new group also takes over when this many operations are open, and so may come in any order. */
+const OPEN_MAX = 7
+const NAMES = ['a', 'b', 's', 'n']
+const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
+/** Codes of times to live are whole seconds from here on: far above real ones, and below the year 2100. */
+const FIRST_CODE = 1_000_000
+
+/** The keys that the Redis clients of a run use, and the commands on them. */
+export class RedisGroups {
+  readonly all: RedisGroup[] = []
+  readonly #current = new Map<number, RedisGroup>()
+  readonly #rng: Rng
+  readonly #dump: string
+  #numbers = 0
+
+  /** @param dump - a payload for RESTORE. */
+  constructor(rng: Rng, dump: string) {
+    this.#rng = rng
+    this.#dump = dump
+  }
+
+  get inUse(): RedisGroup[] {
+    return [...this.#current.values()]
+  }
+
+  /** Returns the group of this database that takes the next operation. */
+  of(database: number): RedisGroup {
+    const group = this.#current.get(database)
+    if (group !== undefined && hasRoom(group)) return group
+    const tag = (letter: string) => `{${letter}${this.all.length}.${this.#rng.below(100)}}`
+    const next: RedisGroup = {
+      database,
+      type: this.#rng.pick(TYPES),
+      tags: [tag('x'), tag('y')],
+      operations: [],
+    }
+    this.#current.set(database, next)
+    this.all.push(next)
+    return next
+  }
+
+  /** Fills a template of templates.ts in. */
+  draw(rng: Rng, template: string, { database, tags }: Target): DrawnCommand {
+    const keys: Key[] = []
+    const timesToLive: TimeToLive[] = []
+    const fill = (token: string): readonly [word: string, modelWord?: string] => {
+      const name = token.slice(1)
+      if (token.startsWith('@')) return [SCRIPTS[name] ?? '']
+      if (token.startsWith('#')) return [sha1(SCRIPTS[name] ?? ''), SCRIPTS[name] ?? '']
+      if (token.startsWith('evalsha')) return [token, token.replace('sha', '')]
+      if (!token.startsWith('$')) return [token]
+      if (name === 'ms' || name === 'seconds') {
+        const code = FIRST_CODE + this.#numbers++
+        const ms = name === 'ms' ? rng.scale(5, 2000) : 1000
+        timesToLive.push({ ms, codeMs: code * 1000 })
+        return name === 'ms' ? [`${ms}`, `${code * 1000}`] : ['1', `${code}`]
+      }
+      if (name !== 'k' && !NAMES.includes(name)) return [this.#plainWord(rng, name)]
+      const key = rng.pick(tags) + (name === 'k' ? rng.pick(NAMES) : name)
+      keys.push(asKey(areaOf(database) + key))
+      return [key]
+    }
+    const tokens = template.split(' ').flatMap((choice) => rng.pick(choice.split('|')).split(/_(?!ro$)/))
+    const filled = tokens.filter((token) => token !== '').map(fill)
+    const modelWords = filled.map(([word, modelWord = word]) => modelWord)
+    const writes = COMMANDS.get(tokens[0] ?? '')?.flags.includes('write') === true
+    return { writes, words: filled.map(([word]) => word), modelWords, keys, timesToLive }
+  }
+
+  #plainWord(rng: Rng, name: string): string {
+    if (name === 'v') return `v${this.#numbers++}`
+    if (name === 'm') return `m${rng.between(1, 4)}`
+    if (name === 'i') return `${rng.between(-2, 3)}`
+    if (name === 'c') return `${rng.between(1, 3)}`
+    if (name === 'dump') return this.#dump
+    throw new RangeError(`a template has the unknown word $${name}`)
+  }
+}
+
+const hasRoom = ({ operations }: RedisGroup): boolean =>
+  operations.length < OPERATIONS_MAX &&
+  operations.filter(({ outcome }) => outcome === 'open').length < OPEN_MAX

@@ -1,0 +1,90 @@
+/** The real Redis listener of a simulated data server, with or without the proxy. */
+
+import { MEMBER } from '../../protocol/access.ts'
+import type { ServerMessage } from '../../protocol/client-messages.ts'
+import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import type { Transport, TransportEvents } from '../../protocol/transport.ts'
+import { Door } from '../../runtime/doors/redis/door.ts'
+import { LocalStore } from '../../runtime/doors/redis/local-store.ts'
+import { proceduresOf } from '../../runtime/doors/redis/program.ts'
+import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
+import { ProxyStore } from '../../runtime/doors/redis/proxy-store.ts'
+import type { DataServer } from '../../runtime/server/data-server.ts'
+import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimTransport } from '../kernel/transport.ts'
+import type { ServerExtension } from '../server/extension.ts'
+import { STORE_DOOR } from '../server/sim-data-server.ts'
+import { simRedisPorts } from './ports.ts'
+import { SimSocket } from './socket.ts'
+
+export const PORT = 6379
+export const REPLICA_PORT = 16_379
+const PROXY = 'proxy-'
+
+/** Makes the Redis parts of one life of a server. */
+export function redisExtension(site: SimSite, proxies: boolean): ServerExtension {
+  site.process.usesPromises = true
+  const programs = new ProgramHost(simRedisPorts(site))
+  // Work takes no virtual time. Each look at this clock may cost some, so that requests have to queue.
+  const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
+  let looks = 0
+  return {
+    stopwatchMs: () => site.process.nowMs() + ++looks * msPerLook,
+    procedures: proceduresOf(programs),
+    registration: { redisPort: PORT, redisReplicaPort: REPLICA_PORT },
+    isMember: (client) => client.startsWith(PROXY),
+    open: (server) => listen(site, server, programs, proxies),
+  }
+}
+
+function listen(site: SimSite, server: DataServer, programs: ProgramHost, proxies: boolean): void {
+  const { network, process } = site
+  const { ports } = programs
+  const local = new LocalStore(server)
+  const dial = (self: string, events: TransportEvents) => proxyTransport(site, PROXY + self, events)
+  const door = new Door({
+    store: proxies ? new ProxyStore({ local, ports, address: null, dial }) : local,
+    programs,
+    host: process.name,
+    proxies,
+    version: 'simulated',
+    onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
+    onBug: new SimLife(site).onBug,
+  })
+  door.port = PORT
+  for (const port of [PORT, REPLICA_PORT])
+    network.listen(process, `${port}`, (link) => {
+      const socket = new SimSocket(link, ports.nextIteration)
+      return {
+        onOpen: () => door.accept(socket, port === REPLICA_PORT),
+        onReceive: (body) => socket.onReceive(body),
+        onDown: () => socket.onDown(),
+      }
+    })
+}
+
+/** Makes the transport of a proxy's native client. It carries bytes, and finds servers by their names. */
+function proxyTransport(site: SimSite, self: string, events: TransportEvents): Transport {
+  const bytesOf = (body: unknown) =>
+    body instanceof Uint8Array ? body : encodeServerBatch((body as { messages: ServerMessage[] }).messages)
+  const transport = new SimTransport({
+    ...site,
+    self,
+    door: STORE_DOOR,
+    listens: false,
+    events: { onBody: (from, body) => events.onBody(from, bytesOf(body), MEMBER), onDown: events.onDown },
+  })
+  return {
+    self,
+    send: (to, body) => {
+      transport.send(to, body)
+      return true
+    },
+    waitingBytes: () => 0,
+    flush: () => {},
+    setAddress: (peer, address) => {
+      if (address === null) transport.hangUp(peer)
+    },
+    close: () => Promise.resolve(transport.hangUpAll()),
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * The sequential object that Redis histories are checked against: the real commands, run one after the other
+ * on one copy of the keys. Other tests compare these commands with redis-server.
+ */
+import type { ProcedureState, Procedures } from '../../chain/procedures.ts'
+import { ANYBODY } from '../../protocol/access.ts'
+import type { Mutation } from '../../protocol/commands.ts'
+import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { decodeAnswer, encodeProgram } from '../../protocol/programs.ts'
+import type { RedisPorts } from '../../runtime/doors/redis/ports.ts'
+import { proceduresOf } from '../../runtime/doors/redis/program.ts'
+import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
+import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { type DrawnCommand, keysIn, type RedisOperation } from './operation.ts'
+import { type Reply, readReply } from './resp.ts'
+
+export type ModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
+export type ModelKeys = Pick<ProcedureState, 'newest' | 'newestFrom'>
+
+/** The model's clock stands still at this time, which is before every run. */
+export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
+
+const ANY_KEY = { isOnlyChain: true, use: () => {} }
+
+export class RedisModel {
+  readonly #procedures: Procedures
+
+  constructor(ports: RedisPorts) {
+    this.#procedures = proceduresOf(new ProgramHost(ports))
+  }
+
+  /** Runs commands in one piece. @param seq - tells the collections that they create from all others. */
+  run(input: ModelInput, keys: ModelKeys, seq = 1): { replies: Reply[]; writes: readonly Mutation[] } {
+    const { commands, area, protocol } = input
+    const requests = commands.map(({ modelWords }) => Object.assign(Args.of(modelWords), { area }))
+    const options = {
+      keys: keysIn(input),
+      protocol,
+      watched: new Map(),
+      grants: ANYBODY.grants,
+      isOfProxy: true,
+    }
+    const state = { seq: asSeq(seq), wallMs: MODEL_WALL_MS, undeclared: ANY_KEY, ...keys }
+    const { writes, reply } = this.#procedures(
+      { senderGrants: ANYBODY.grants, ...encodeProgram(requests, options) },
+      state,
+    )
+    const answer = decodeAnswer(reply)
+    if (answer.type !== 'replies') throw new Error(`the model refuses ${commands[0]?.words.join(' ')}`)
+    const texts = answer.replies.map((bytes) => Buffer.from(bytes).toString('latin1'))
+    return { replies: texts.map((text) => readReply(text, 0)?.reply ?? text), writes }
+  }
+
+  /** Returns what DUMP makes of a string. */
+  dumpOf(value: string): string {
+    const commands = [
+      ['set', 'k', value],
+      ['dump', 'k'],
+    ].map((words) => ({
+      words,
+      modelWords: words,
+      writes: true,
+      keys: [asKey('k')],
+      timesToLive: [],
+    }))
+    const { replies } = this.run(
+      { commands, area: '', protocol: 2 },
+      { newest: () => null, newestFrom: () => [] },
+    )
+    return String(replies[1]).slice(1)
+  }
+}
+
+const TIMES = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
+const IN_ANY_ORDER = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
+
+/** Returns a text of the replies that leaves out what depends on a clock or on chance. */
+export function comparable(commands: readonly DrawnCommand[], replies: readonly Reply[]): string {
+  const plain = (reply: Reply, i: number): Reply => {
+    const name = commands[i]?.words[0] ?? ''
+    if (typeof reply === 'string') return TIMES.includes(name) && /^:\d/.test(reply) ? ':some' : reply
+    return IN_ANY_ORDER.includes(name) ? [...reply].sort() : reply
+  }
+  return JSON.stringify(replies.map(plain))
+}

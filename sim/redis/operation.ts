@@ -1,0 +1,52 @@
+import type { Key } from '../../protocol/ids.ts'
+import type { Reply, Words } from './resp.ts'
+
+/** A command with its keys and values filled in. */
+export interface DrawnCommand {
+  readonly words: Words
+  /** The command as the model runs it: with a script for its hash, and with the codes of `timesToLive`. */
+  readonly modelWords: Words
+  /** Whether it may change keys. */
+  readonly writes: boolean
+  /** The keys that it may use, by their names in the store. */
+  readonly keys: readonly Key[]
+  readonly timesToLive: readonly TimeToLive[]
+}
+
+/**
+ * A time to live that ends during the run. The model's clock stands still, so it stores a code for it, which
+ * tells later which operation has set it.
+ */
+export interface TimeToLive {
+  readonly ms: number
+  readonly codeMs: number
+}
+
+/** Commands that take effect at one moment: a single one, or a transaction. */
+export interface RedisOperation {
+  readonly client: string
+  commands: readonly DrawnCommand[]
+  /** The prefix of the keys of the selected database. */
+  readonly area: string
+  readonly protocol: 2 | 3
+  /** Names the connection. The operations of one connection take effect in the order of their calls. */
+  readonly connection: object
+  readonly callUs: number
+  returnUs: number
+  /** `open`: it may have taken effect or not, for ever if no reply says more. */
+  outcome: 'open' | 'done' | 'refused'
+  /** One reply for each command, once it is done. */
+  replies: readonly Reply[]
+}
+
+export const keysIn = ({ commands }: Pick<RedisOperation, 'commands'>): Key[] => [
+  ...new Set(commands.flatMap(({ keys }) => keys)),
+]
+
+export function describeOperation(operation: RedisOperation): string {
+  const { client, commands, callUs, returnUs, outcome, replies } = operation
+  const asked = commands.map(({ words }) => words.join(' ')).join('; ')
+  const seconds = (us: number) => (us / 1e6).toFixed(6)
+  const end = outcome === 'open' ? 'unknown' : `${seconds(returnUs)} ${JSON.stringify(replies)}`
+  return `${seconds(callUs)} ${client}: ${asked} -> ${end}`
+}

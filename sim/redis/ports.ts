@@ -1,0 +1,32 @@
+import { countingTimer } from '../../runtime/doors/redis/lua/script-timer.ts'
+import type { RedisPorts } from '../../runtime/doors/redis/ports.ts'
+import { SimLife, type SimSite } from '../control/session-platform.ts'
+
+const FACTS = {
+  pid: 1,
+  os: 'simulator',
+  executable: '',
+  uptimeSeconds: 0,
+  residentBytes: 0,
+  heapUsedBytes: 0,
+  heapBytes: 0,
+  userCpuSeconds: 0,
+  systemCpuSeconds: 0,
+}
+
+/** The world of the Redis listener in the present life of a simulated process. */
+export function simRedisPorts(site: SimSite): RedisPorts {
+  const { process } = site
+  const life = new SimLife(site)
+  const rng = process.rng.fork(`redis ${process.life}`)
+  return {
+    timers: life.timers,
+    wallMs: () => process.wallMs(),
+    nextIteration: (run) => void life.timers.after(0, run),
+    rng,
+    randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
+    cpuMs: () => 0,
+    scriptTimer: countingTimer(),
+    processFacts: () => FACTS,
+  }
+}

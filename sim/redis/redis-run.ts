@@ -1,0 +1,131 @@
+/** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
+
+import { SLOT_COUNT } from '../../protocol/slots.ts'
+import { DRIFT_BOUND } from '../../protocol/timers.ts'
+import type { SimCluster } from '../cluster.ts'
+import type { SimSite } from '../control/session-platform.ts'
+import type { FaultPlan } from '../faults/plan.ts'
+import { mustSoon } from '../finish.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { RedisResult } from '../result.ts'
+import { CacheClient } from './cache-client.ts'
+import { checkGroup } from './check-group.ts'
+import type { RedisClient } from './client.ts'
+import { RedisContext } from './context.ts'
+import { KeyClient } from './key-client.ts'
+import { redisExtension } from './listener.ts'
+import { ScanClient } from './scan-client.ts'
+import { settlePromises } from './settle-promises.ts'
+import { StreamClient } from './stream-client.ts'
+import { Subscriber } from './subscriber.ts'
+
+/** Number of the clients that a `RedisRun` adds. */
+export const REDIS_CLIENTS = 11
+const DONE_WITHIN_S = 120
+/** Wall clocks show whole milliseconds, and a server reads its clock once for several requests. */
+const CLOCK_STEP_US = 2_000
+
+/** Draws which servers are proxies: all, none or some of them. */
+export function drawProxies(rng: Rng): (server: string) => boolean {
+  const share = rng.pick([0, 0.5, 0.5, 1, 1])
+  return (server) => rng.fork(server).chance(share)
+}
+
+export const withRedis = (isProxy: (server: string) => boolean) => (site: SimSite) =>
+  redisExtension(site, isProxy(site.process.name))
+
+export class RedisRun {
+  readonly #context: RedisContext
+  readonly #rng: Rng
+  readonly #clients: readonly RedisClient[]
+  readonly #scanner: ScanClient
+
+  /** Adds the clients to a cluster whose servers were made `withRedis`. */
+  constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
+    const context = new RedisContext(cluster, rng.fork('groups'), isProxy)
+    const hasProxy = context.servers.some(isProxy)
+    const thinkMs = rng.pick([
+      [20, 400],
+      [50, 1_500],
+    ] as const)
+    const database = rng.pick([0, 0, 2])
+    const keyClients = [1, 2, 3, 4].map((number) => {
+      const mode = hasProxy && number <= 3 ? 'plain' : 'cluster'
+      return new KeyClient(context, `redis-${number}`, {
+        mode,
+        thinkMs,
+        database: mode === 'plain' ? database : 0,
+      })
+    })
+    this.#context = context
+    this.#rng = rng
+    this.#scanner = new ScanClient(context, 'scanner-1')
+    this.#clients = [
+      ...keyClients,
+      new StreamClient(context, 'stream-1'),
+      this.#scanner,
+      new ScanClient(context, 'scanner-2'),
+      ...[1, 2].map((number) => new CacheClient(context, `cache-${number}`)),
+      ...[1, 2].map((number) => new Subscriber(context, `subscriber-${number}`)),
+    ]
+    cluster.furtherClients.push(...this.#clients)
+    cluster.scheduler.settle = settlePromises
+  }
+
+  onHealed(): void {
+    this.#context.phase = 'healed'
+  }
+
+  /** Lets every client do its last checks: each request is answered, and each owed message arrives. */
+  async finish(): Promise<void> {
+    this.#context.phase = 'ending'
+    await this.#untilDone()
+  }
+
+  /** Flushes all keys, while slots move if a proxy does it. Nobody may use the keys afterwards. */
+  async flushAll(): Promise<void> {
+    const { cluster, servers, isProxy } = this.#context
+    if (cluster.failure !== null) return
+    const first = this.#rng.below(SLOT_COUNT / 2)
+    if (servers.some(isProxy))
+      cluster.operator.moveSlots(this.#rng.pick(cluster.chains), [[first, first + SLOT_COUNT / 2]])
+    cluster.scheduler.promised()
+    void this.#scanner.flushAll(this.#rng.scale(20, 1_000))
+    await this.#untilDone()
+  }
+
+  async #untilDone(): Promise<void> {
+    const waiting = () => this.#clients.find(({ waitsFor }) => waitsFor !== null)
+    const what = () => `${waiting()?.name} waits for ${waiting()?.waitsFor}`
+    await mustSoon(this.#context.cluster, what, DONE_WITHIN_S, () => waiting() === undefined)
+  }
+
+  /** Checks the history of each group of keys, unless the run has failed before. */
+  check(plan: FaultPlan): RedisResult {
+    const { cluster, groups, model, sent } = this.#context
+    const clockErrorUs = this.#clockErrorUs(plan)
+    let undecided = 0
+    for (const { operations, tags } of groups.all) {
+      if (cluster.failure !== null) break
+      const verdict = checkGroup(model, operations, clockErrorUs)
+      if (verdict.outcome === 'unknown') undecided++
+      if (verdict.outcome !== 'not-linearizable') continue
+      const what = `Redis keys ${tags.join(' and ')}: no order of the commands explains their replies`
+      cluster.failure = { kind: 'history', what, details: verdict.details, atSeconds: null, verdict: null }
+    }
+    const all = groups.all.flatMap(({ operations }) => operations)
+    const count = (wanted: string) => all.filter(({ outcome }) => outcome === wanted).length
+    const operations = { ok: count('done'), failed: count('refused'), unknown: count('open') }
+    return { operations, undecided, commands: [...sent].sort() }
+  }
+
+  /** Returns a bound on the distance of any server's wall clock from the true time. */
+  #clockErrorUs({ kinds, actions }: FaultPlan): number {
+    const jumpsMs = actions.reduce(
+      (sum, { deed }) => sum + (deed.type === 'wall-jump' ? Math.abs(deed.ms) : 0),
+      0,
+    )
+    const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * DRIFT_BOUND) / 2 : 0
+    return CLOCK_STEP_US + jumpsMs * 1000 + driftUs
+  }
+}

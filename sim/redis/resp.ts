@@ -1,0 +1,60 @@
+/** Redis's protocol as a client speaks it. Each character of a text is one byte. */
+
+/** A command with its arguments. */
+export type Words = readonly string[]
+
+/**
+ * A reply of RESP2 or RESP3. A single value begins with the character of its type: `+OK`, `:1`, `$text`,
+ * `-ERR ...`. Null is `_`. Arrays, sets, maps and pushes are lists.
+ */
+export type Reply = string | readonly Reply[]
+
+export const NULL = '_'
+const REFUSAL = /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot) /
+
+export const encodeRequest = (words: Words): string =>
+  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
+
+/** Reads the reply that begins at `from`. @returns null if it is not complete yet. */
+export function readReply(
+  text: string,
+  from: number,
+): { readonly reply: Reply; readonly end: number } | null {
+  const lineEnd = text.indexOf('\r\n', from)
+  if (lineEnd < 0) return null
+  const type = text.charAt(from)
+  let end = lineEnd + 2
+  if (!'$=*~>%'.includes(type)) return { reply: text.slice(from, lineEnd), end }
+  const size = Number(text.slice(from + 1, lineEnd))
+  if (size < 0) return { reply: NULL, end }
+  if (type === '$' || type === '=')
+    return end + size + 2 > text.length
+      ? null
+      : { reply: `$${text.slice(end, end + size)}`, end: end + size + 2 }
+  const reply: Reply[] = []
+  for (let left = type === '%' ? 2 * size : size; left > 0; left--) {
+    const item = readReply(text, end)
+    if (item === null) return null
+    reply.push(item.reply)
+    end = item.end
+  }
+  return { reply, end }
+}
+
+export const isError = (reply: Reply | null | undefined): reply is `-${string}` =>
+  typeof reply === 'string' && reply.startsWith('-')
+
+/** Whether an error says that nothing has happened, and that a later try may succeed. */
+export const isRefusal = (reply: Reply | null): boolean => isError(reply) && REFUSAL.test(reply)
+
+/** Whether a request may have taken effect or not. Null: the connection ended before the reply. */
+export const isUncertain = (reply: Reply | null): boolean =>
+  reply === null || (isError(reply) && reply.startsWith('-UNCERTAIN '))
+
+/** Returns the address in a `MOVED`; null for any other reply. */
+export const movedTo = (reply: Reply | null): string | null =>
+  (isError(reply) ? /^-MOVED \d+ (\S+)$/.exec(reply)?.[1] : null) ?? null
+
+/** Returns the texts in a list, without the characters of their types. */
+export const textsIn = (reply: Reply | null | undefined): string[] =>
+  Array.isArray(reply) ? reply.flatMap((item) => (typeof item === 'string' ? [item.slice(1)] : [])) : []

@@ -1,0 +1,205 @@
+/** A client that scans, counts and flushes, and compares what it is shown with the committed keys. */
+import { asKey, type Key } from '../../protocol/ids.ts'
+import { rangesHave, slotOf } from '../../protocol/slots.ts'
+import { areaOf, inDatabase } from '../../runtime/doors/redis/databases.ts'
+import { RETRY_MS, RedisClient } from './client.ts'
+import type { RedisConnection } from './connection.ts'
+import { PORT } from './listener.ts'
+import { isError, isRefusal, isUncertain, movedTo, type Reply, textsIn, type Words } from './resp.ts'
+
+/** The keys of this database belong to no group, so they may be flushed at any time. */
+const BULK = 1
+const BULK_KEYS = 60
+const THINK_MS = [100, 3_000] as const
+/** A scan is given up after this many pages that were refused. */
+const REFUSALS_MAX = 10
+const LOST_SLOTS = /^-ERR (invalid cursor|some slots have left)/
+
+/** The keys that a request covers. */
+interface Scope {
+  readonly sinceUs: number
+  /** Returns the name in the store of a key that a reply shows. */
+  keyOf(name: string): Key
+  /** Whether a key has to be shown if it has stayed. */
+  has(key: Key): boolean
+}
+
+export class ScanClient extends RedisClient {
+  protected greet(): void {}
+
+  protected async round(): Promise<void> {
+    const { rng, context } = this
+    await this.rest(THINK_MS)
+    const address = this.anyAddress('master')
+    const bulk = context.committed.now.newestFrom({ prefix: areaOf(BULK), after: null, limit: BULK_KEYS })
+    if (bulk.length < BULK_KEYS / 2) return this.#change(address, BULK_KEYS / 2)
+    if (rng.chance(0.2)) return this.#change(address, 4)
+    const work = rng.pick([
+      'scan',
+      'scan',
+      'scan',
+      'scan',
+      'keys',
+      'keys',
+      'dbsize',
+      'dbsize',
+      'flushdb',
+    ] as const)
+    await this.#try(work, address, work === 'flushdb' ? BULK : rng.pick([0, BULK]))
+  }
+
+  /** Every server scans and counts again. */
+  protected async lastRound(): Promise<void> {
+    for (const server of this.context.servers) {
+      const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
+      while (!(await this.#try(work, `${server}:${PORT}`, BULK))) await this.sleep(RETRY_MS)
+    }
+  }
+
+  /** Deletes all keys, through one proxy if there is one. Nobody else may write meanwhile. */
+  async flushAll(afterMs: number): Promise<void> {
+    const { servers, isProxy } = this.context
+    this.waitsFor = 'FLUSHALL'
+    await this.sleep(afterMs)
+    const sinceUs = this.context.nowUs
+    const masters = new Set(
+      this.context.cluster.chains.map((chain) => this.context.cluster.members(chain)[0]?.name),
+    )
+    const addresses = servers.some(isProxy)
+      ? [this.anyAddress('proxy')]
+      : [...masters].map((name) => `${name}:${PORT}`)
+    for (const address of addresses) await this.insist(address, ['flushall'])
+    this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
+    this.waitsFor = null
+  }
+
+  /** Sets or deletes keys all over the slots. */
+  async #change(address: string, count: number): Promise<void> {
+    const change = async (words: Words) => {
+      const master = movedTo(await this.#inDatabase(address, 0).ask(words))
+      if (master !== null) await this.#inDatabase(master, 0).ask(words)
+    }
+    const key = () => `${areaOf(BULK)}bulk:${this.rng.below(2 * BULK_KEYS)}`
+    const draw = () =>
+      this.rng.pick([
+        ['set', key(), 'x'],
+        ['set', key(), 'y'],
+        ['hset', key(), 'f', 'x'],
+        ['del', key()],
+      ])
+    await Promise.all(Array.from({ length: count }, () => change(draw())))
+  }
+
+  #inDatabase(address: string, database: number): RedisConnection {
+    const connection = this.connectionTo(address)
+    if (this.context.isProxy(connection.server)) connection.send(['select', `${database}`])
+    return connection
+  }
+
+  /** @returns whether the request has succeeded. */
+  async #try(
+    work: 'scan' | 'keys' | 'dbsize' | 'flushdb',
+    address: string,
+    database: number,
+  ): Promise<boolean> {
+    const connection = this.#inDatabase(address, database)
+    const isProxy = this.context.isProxy(connection.server)
+    const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
+    if (work === 'scan') return this.#scan(connection, scope)
+    // A master that is no proxy would flush the keys of all groups.
+    if (work === 'flushdb' && !isProxy) return false
+    const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
+    if (reply === null) return false
+    const what = `${work.toUpperCase()} at ${address}`
+    if (work === 'keys') this.#checkShown(what, scope, textsIn(reply))
+    else if (work === 'flushdb') this.#checkFlushed(what, scope)
+    else if (isProxy) this.#checkCount(what, scope, Number(reply.slice(1)))
+    return true
+  }
+
+  /** @returns null if the request did not succeed. */
+  async #ask(connection: RedisConnection, words: Words): Promise<Reply | null> {
+    const reply = await connection.ask(words)
+    if (reply !== null && !isError(reply)) return reply
+    this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
+    // A scan at a master ends when slots leave it.
+    const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
+    if (!isUncertain(reply) && !isRefusal(reply) && !hasLostSlots)
+      this.fail('a scan can be repeated after an error', this.waitsFor)
+    return null
+  }
+
+  async #scan(connection: RedisConnection, scope: Scope): Promise<boolean> {
+    const count = `${this.rng.scale(8, 200)}`
+    const gapMs = this.rng.pick([0, 10, 100])
+    const shown: string[] = []
+    let cursor = '0'
+    for (let refusals = 0; refusals < REFUSALS_MAX && connection.isOpen; ) {
+      const page = await this.#ask(connection, ['scan', cursor, 'COUNT', count])
+      if (page === null) refusals++
+      else {
+        cursor = String(page[0]).slice(1)
+        shown.push(...textsIn(page[1]))
+        if (cursor === '0') {
+          this.#checkShown(`SCAN at ${connection.address}`, scope, shown)
+          return true
+        }
+      }
+      await this.sleep(page === null ? RETRY_MS : gapMs)
+    }
+    return false
+  }
+
+  #databaseScope(database: number): Scope {
+    return {
+      sinceUs: this.context.nowUs,
+      keyOf: (name) => asKey(areaOf(database) + name),
+      has: (key) => inDatabase(key).database === `${database}`,
+    }
+  }
+
+  /** A master covers the slots that it leads, as long as its map stays the same and they do not move. */
+  #masterScope(name: string): Scope {
+    const mapNow = () => this.context.cluster.server(name).server?.view.map
+    const map = mapNow()
+    const led = map?.chains.filter(({ members, moving }) => members[0]?.server === name && !moving) ?? []
+    return {
+      sinceUs: this.context.nowUs,
+      keyOf: asKey,
+      has: (key) => mapNow() === map && led.some(({ slots }) => rangesHave(slots, slotOf(key))),
+    }
+  }
+
+  #checkShown(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
+    const { committed } = this.context
+    const shown = new Set(names.map(keyOf))
+    const missing = committed.keys.filter(
+      (key) => !shown.has(key) && has(key) && committed.stayedSince(key, sinceUs),
+    )
+    if (missing.length > 0)
+      this.fail(
+        'a scan shows every key that stayed',
+        `${what} has left out ${missing.length} keys, such as ${missing[0]}`,
+      )
+    const absent = [...shown].find((key) => !committed.existedSince(key, sinceUs))
+    if (absent !== undefined) this.fail('a scan shows only keys that exist', `${what} has shown ${absent}`)
+  }
+
+  #checkCount(what: string, { sinceUs, has }: Scope, count: number): void {
+    const { committed } = this.context
+    const keys = committed.keys.filter(has)
+    const least = keys.filter((key) => committed.stayedSince(key, sinceUs)).length
+    const most = keys.filter((key) => committed.existedSince(key, sinceUs)).length
+    if (count < least || count > most)
+      this.fail('each key counts once', `${what} answers ${count}; there were ${least} to ${most} keys`)
+  }
+
+  #checkFlushed(what: string, { sinceUs, has }: Scope): void {
+    const { committed } = this.context
+    const left = committed.keys.filter(
+      (key) => has(key) && committed.stayedSince(key, sinceUs) && !committed.changedSince(key, sinceUs),
+    )
+    if (left.length > 0)
+      this.fail('a flush leaves no key', `${what} has left ${left.length} keys, such as ${left[0]}`)
+  }
+}

@@ -1,0 +1,95 @@
+/** A client that subscribes to all keyspace events, and to what other clients publish. */
+import type { Member } from '../../protocol/chain-config.ts'
+import { isRoot } from '../../protocol/collections.ts'
+import {
+  commonRanges,
+  joinRanges,
+  rangesHave,
+  SLOT_COUNT,
+  type SlotRange,
+  slotOf,
+} from '../../protocol/slots.ts'
+import { inDatabase } from '../../runtime/doors/redis/databases.ts'
+import type { KeyChange } from './committed-keys.ts'
+import type { RedisConnection } from './connection.ts'
+import type { RedisContext } from './context.ts'
+import { type Debt, ListeningClient } from './listening-client.ts'
+import { isError, type Reply, textsIn } from './resp.ts'
+
+interface OwedEvent extends Debt {
+  readonly event: string
+}
+
+export class Subscriber extends ListeningClient {
+  protected readonly rule = 'a subscriber that stays connected hears every event'
+  /** The connection whose subscription was confirmed. */
+  #subscribed: RedisConnection | null = null
+  /** The slots that the server reported when it did so. It must go on with them, or close the connection. */
+  #slots: readonly SlotRange[] = []
+  /** The events that were committed and not heard yet, by channel, the oldest first. */
+  #owed = new Map<string, OwedEvent[]>()
+  #heard = new Set<string>()
+
+  constructor(context: RedisContext, name: string) {
+    super(context, name)
+    context.changeListeners.push((change) => this.#onChange(change))
+  }
+
+  protected greet(connection: RedisConnection): void {
+    this.#owed = new Map()
+    this.#heard = new Set()
+    this.#subscribed = null
+    connection.onPush = (message) => this.#onMessage(message)
+    connection.send(['hello', this.rng.pick(['2', '3'])])
+    connection.send(['subscribe', 'news'])
+    connection.send(['ssubscribe', 'shard-news'])
+    const before = this.#reportedBy(connection.server)
+    connection.send(['psubscribe', '__keyspace@*'], (reply) => {
+      if (reply === null || isError(reply)) return connection.close()
+      this.#subscribed = connection
+      this.#slots = commonRanges(before, this.#reportedBy(connection.server))
+    })
+  }
+
+  protected async work(connection: RedisConnection): Promise<readonly Debt[]> {
+    if (this.rng.chance(0.05)) {
+      const prefix = this.rng.pick(['', 'p', 's'])
+      connection.send([`${prefix}subscribe`, 'other'])
+      await connection.ask([`${prefix}unsubscribe`, 'other'])
+    }
+    return [...this.#owed.values()].flat()
+  }
+
+  /** Returns the slots whose events a server reports now. One that is no proxy goes by its own map. */
+  #reportedBy(name: string): readonly SlotRange[] {
+    if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
+    const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
+    const leadsAny = chains.some(({ members }) => members[0]?.server === name)
+    const reports = ({ server, serving, leaving }: Member) => server === name && serving && !leaving
+    const reported = chains.filter(({ members }) => members.slice(0, leadsAny ? 1 : undefined).some(reports))
+    return joinRanges(reported.flatMap(({ slots }) => slots))
+  }
+
+  /** Expects the events of strings and of deletions. Those of collections depend on their parts. */
+  #onChange({ key, value, expiresAtWallMs, chain, atUs }: KeyChange): void {
+    const connection = this.#subscribed
+    if (!connection?.isOpen || (value !== null && isRoot(value)) || !rangesHave(this.#slots, slotOf(key)))
+      return
+    const { database, name } = this.context.isProxy(connection.server)
+      ? inDatabase(key)
+      : { database: '0', name: key }
+    const channel = `__keyspace@${database}__:${name}`
+    const event = value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired'
+    const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
+    this.#owed.set(channel, [...(this.#owed.get(channel) ?? []), { event, what, pings: 0 }])
+  }
+
+  #onMessage(message: readonly Reply[]): void {
+    const [channel = '', text = ''] = textsIn(message).slice(-2)
+    if (message[0] === '$pmessage') {
+      const owed = this.#owed.get(channel)
+      if (owed?.[0]?.event === text) owed.shift()
+    } else if (this.#heard.has(text)) this.fail('a message arrives at most once', `${text} has arrived twice`)
+    else this.#heard.add(text)
+  }
+}

@@ -1,0 +1,17 @@
+import type { Procedures } from '../../chain/procedures.ts'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
+import type { DataServer } from '../../runtime/server/data-server.ts'
+
+/**
+ * Further parts of one life of a simulated data server: the Redis listener and its scripts. They are plugged
+ * in from outside, so that the teaching page does not contain them.
+ */
+export interface ServerExtension {
+  readonly procedures: Procedures
+  readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort'>
+  /** The clock by which the server measures the work of its clients. */
+  readonly stopwatchMs: () => number
+  /** Whether this native client is a process of the cluster, as a proxy is. */
+  isMember(client: string): boolean
+  open(server: DataServer): void
+}

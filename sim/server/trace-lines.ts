@@ -1,0 +1,22 @@
+/** The lines that a data server adds to the trace. */
+import type { Batch } from '../../protocol/codec/batch.ts'
+import type { DataServer } from '../../runtime/server/data-server.ts'
+import type { SimProcess } from '../kernel/process.ts'
+
+/** Gives each new or renewed lease of this life a line in the trace. */
+export function traceLeases(server: DataServer, process: SimProcess): void {
+  const { trace, scheduler } = process.kernel
+  const renew = server.renewLease.bind(server)
+  server.renewLease = (untilMs) => {
+    const words = () =>
+      `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
+    trace.remark(scheduler.nowUs, process.name, words)
+    renew(untilMs)
+  }
+}
+
+export function wordsOf(batch: Batch): string {
+  if (batch.type === 'chain')
+    return batch.items.map(({ chain, message }) => `${chain} ${message.type}/${message.epoch}`).join(', ')
+  return batch.messages.map((message) => `${message.type} ${message.call}`).join(', ')
+}
