@@ -5,7 +5,7 @@
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
 /** The position of one write in one lane. */
@@ -18,15 +18,28 @@ export interface LanePosition<Write> {
 }
 
 export class Lanes<Write> {
-  /** The newest write of each lane that is not empty. */
-  readonly #last = new ShortLivedMap<number, LanePosition<Write>>()
+  /** The newest write of each slot. An array is faster than a map, and each write needs it twice. */
+  readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
+  /** The newest write of each other lane that is not empty. */
+  readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
-  /** Puts a write at the end of a lane. */
-  join(lane: number, write: Write): LanePosition<Write> {
-    const previous = this.#last.get(lane) ?? null
+  /**
+   * Puts a write at the end of its lanes. They go by slots and not by keys, because a script may also write
+   * keys of its slots that it does not name.
+   */
+  join({ lanes, command, destination }: WriteOperation, write: Write): LanePosition<Write>[] {
+    if (lanes === undefined && 'key' in command && destination.type === 'slot')
+      return [this.#append(destination.slot, write)]
+    return (lanes ?? [...new Set(keysOfCommand(command).map(slotOf))]).map((lane) =>
+      this.#append(lane, write),
+    )
+  }
+
+  #append(lane: number, write: Write): LanePosition<Write> {
+    const previous = (lane < SLOT_COUNT ? this.#lastOfSlot[lane] : this.#lastOfOther.get(lane)) ?? null
     const position: LanePosition<Write> = { lane, write, previous, next: null }
     if (previous !== null) previous.next = position
-    this.#last.set(lane, position)
+    this.#setLast(lane, position)
     return position
   }
 
@@ -34,17 +47,12 @@ export class Lanes<Write> {
   leave({ lane, previous, next }: LanePosition<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous
-    else if (previous !== null) this.#last.set(lane, previous)
-    else this.#last.delete(lane)
+    else this.#setLast(lane, previous)
   }
-}
 
-/**
- * Returns the lanes of a write. They go by slots and not by keys, because a script may also write keys of its
- * slots that it does not name.
- */
-export function lanesOf({ lanes, command, destination }: WriteOperation): readonly number[] {
-  if (lanes !== undefined) return lanes
-  if ('key' in command && destination.type === 'slot') return [destination.slot]
-  return [...new Set(keysOfCommand(command).map(slotOf))]
+  #setLast(lane: number, position: LanePosition<Write> | null): void {
+    if (lane < SLOT_COUNT) this.#lastOfSlot[lane] = position
+    else if (position === null) this.#lastOfOther.delete(lane)
+    else this.#lastOfOther.set(lane, position)
+  }
 }

@@ -16,7 +16,6 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './delegated-reads.ts'
 import { describe } from './describe.ts'
 import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
-import { lanesOf } from './lanes.ts'
 import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
 import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
@@ -93,7 +92,7 @@ function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): 
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) wantMap(state, out)
   const request = createRequest(state, operation, null)
   if (operation.type === 'write' && state.exactlyOnce)
-    request.positions = lanesOf(operation).map((lane) => state.lanes.join(lane, request))
+    request.positions = state.lanes.join(operation, request)
   dispatch(state, request, out)
 }
 
