@@ -35,36 +35,37 @@ function faulty(draw: () => number): Intercept {
   }
 }
 
-test.each([1, 2, 3, 4])('every increment happens once, whatever is lost (seed %i)', async (seed) => {
-  const draw = dice(seed)
-  const network = createMemoryNetwork()
-  const cluster = new FakeCluster(
-    fakeMap([
-      fakeChain({ chain: 'c0', servers: ['n1', 'n2'], share: [0, 2] }),
-      fakeChain({ chain: 'c1', servers: ['n2', 'n1'], share: [1, 2] }),
-    ]),
-  )
-  for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
-  const limits = {
-    tryTimeoutMs: 30,
-    backoffFirstMs: 2,
-    backoffMaxMs: 20,
-    suspectMs: 20,
-    mapPauseMs: 5,
-    sessionWindowMax: 16,
-  }
-  const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 20_000, limits }
-  const client = await connectOver(options, (events) => network.open('client-1', events))
-  cluster.intercept = faulty(draw)
-  const keys = ['a', 'b', 'c', 'd']
-  const sums = await Promise.all(
-    Array.from({ length: 200 }, (_, i) => client.increment(keys[i % keys.length] ?? 'a')),
-  )
-  // Each of 1 to 50 was returned once by each of the four counters.
-  expect(sums.sort((a, b) => a - b)).toEqual(
-    Array.from({ length: 200 }, (_, i) => Math.floor(i / keys.length) + 1),
-  )
-  const values = await client.getMany(keys)
-  expect(values.map((value) => value?.text())).toEqual(['50', '50', '50', '50'])
-  await client.close()
-})
+test.each([1, 2, 3, 4])(
+  'every increment happens once and in its order, whatever is lost (seed %i)',
+  async (seed) => {
+    const draw = dice(seed)
+    const network = createMemoryNetwork()
+    const cluster = new FakeCluster(
+      fakeMap([
+        fakeChain({ chain: 'c0', servers: ['n1', 'n2'], share: [0, 2] }),
+        fakeChain({ chain: 'c1', servers: ['n2', 'n1'], share: [1, 2] }),
+      ]),
+    )
+    for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
+    const limits = {
+      tryTimeoutMs: 30,
+      backoffFirstMs: 2,
+      backoffMaxMs: 20,
+      suspectMs: 20,
+      mapPauseMs: 5,
+      sessionWindowMax: 16,
+    }
+    const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 20_000, limits }
+    const client = await connectOver(options, (events) => network.open('client-1', events))
+    cluster.intercept = faulty(draw)
+    const keys = ['a', 'b', 'c', 'd']
+    const sums = await Promise.all(
+      Array.from({ length: 200 }, (_, i) => client.increment(keys[i % keys.length] ?? 'a')),
+    )
+    // Each of 1 to 50 was returned once by each of the four counters, in the order of the calls.
+    expect(sums).toEqual(Array.from({ length: 200 }, (_, i) => Math.floor(i / keys.length) + 1))
+    const values = await client.getMany(keys)
+    expect(values.map((value) => value?.text())).toEqual(['50', '50', '50', '50'])
+    await client.close()
+  },
+)

@@ -1,3 +1,4 @@
+import { refuseUnlessLogged } from '../../chain/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
@@ -167,7 +168,12 @@ export class FakeCluster {
       return refuse('SESSION_LAPSED')
     const name = identity === null ? null : `${chain} ${identity.session} ${identity.requestNumber}`
     const first = name === null ? undefined : this.#results.get(name)
-    const result = first ?? this.#apply(command)
+    const resultOf = (earlier: number) =>
+      this.#results.get(`${chain} ${identity?.session} ${earlier}`) ?? null
+    const failure = identity === null || first !== undefined ? null : refuseUnlessLogged(identity, resultOf)
+    if (failure !== null) return { type: 'failed', call, failure, map: null }
+    const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'it never took effect' } as const
+    const result = first ?? (command.type === 'settle' ? never : this.#apply(command))
     if (name !== null) this.#results.set(name, result)
     if (command.type === 'open-session') this.#sessions.add(`${chain} ${this.#seq}`)
     return { type: 'write-reply', call, result }
