@@ -81,7 +81,9 @@ export class ClientInput implements Holder {
       return this.giveUp(error.message)
     }
     if (2 * this.#first >= this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#first)
+      if (this.#waiting.length === 1)
+        this.#waiting.pop() // the usual case, which allocates nothing
+      else this.#waiting = this.#waiting.slice(this.#first)
       this.#first = 0
     }
     if (this.#waiting.length > 0) this.queue.wake()

@@ -180,6 +180,11 @@ export class Incoming {
 
 /** Whether a body has messages between servers, as its first bytes say. */
 function isOfServer(body: Uint8Array): boolean {
+  // This runs for every body, so the usual beginning is read without making a reader: the id of the
+  // cluster, behind one byte with its length.
+  const length = body[1] ?? 0
+  if (body[0] === FAMILY.cluster && length < 0x80) return body[2 + length] === FAMILY.chain
+  if (body[0] !== FAMILY.cluster) return body[0] === FAMILY.chain
   try {
     return familyIn(new FieldReader(body)) === FAMILY.chain
   } catch (error) {

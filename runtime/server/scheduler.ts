@@ -19,6 +19,8 @@ const SLICE_MS = 5
 export const PIECE_MS_MAX = 100
 /** A queue that has been quiet goes before the busy ones until it has used this much. */
 const CREDIT_MS = 10
+/** After so many short runs, one long run is put down to the garbage collector or a busy machine. */
+const SHORT_RUNS_TRUSTED = 8
 /** Bytes that the end of an iteration encodes, checksums and writes in a millisecond; a cautious estimate. */
 const BYTES_PER_MS = 256 * 1024
 
@@ -136,7 +138,7 @@ export class Scheduler {
     } finally {
       this.#current = null
     }
-    queue.lastRunMs = this.#nowMs() - beganMs
+    queue.noteRun(this.#nowMs() - beganMs)
     this.#charge(queue, isSparse)
   }
 
@@ -213,6 +215,10 @@ class Queue implements WorkQueue {
   readonly #owner: QueueOwner
   readonly #work: () => void
   #isWoken = false
+  /** The number of short runs since the last long one. */
+  #shortRuns = 0
+  /** Whether the last run, if it was long, followed many short ones. */
+  #wasOutlier = false
   #pieces: (() => void)[] = []
   /** The index of the first piece that has not run. */
   #next = 0
@@ -223,8 +229,15 @@ class Queue implements WorkQueue {
     this.usedMs = usedMs
   }
 
+  /** Whether its next run is likely to be short. */
   get isShort(): boolean {
-    return this.lastRunMs < SLICE_MS
+    return this.lastRunMs < SLICE_MS || this.#wasOutlier
+  }
+
+  noteRun(ms: number): void {
+    this.lastRunMs = ms
+    this.#wasOutlier = this.#shortRuns >= SHORT_RUNS_TRUSTED
+    this.#shortRuns = ms < SLICE_MS ? this.#shortRuns + 1 : 0
   }
 
   get hasWork(): boolean {

@@ -109,7 +109,7 @@ test('another client is answered before the next script runs', async () => {
   const { send, iterate, heard } = await startServer()
   send('b', [{ type: 'map-request', call: 0 }])
   send('a', numbers(30).map(reading))
-  iterate()
+  expect(iterate()).toEqual([0])
   send('b', [{ type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ }])
   expect(iterate()).toEqual([])
   expect(heard.at(-1)).toEqual(['b', 'read-reply'])

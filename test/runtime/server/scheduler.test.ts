@@ -119,3 +119,22 @@ test('when hundreds of connections begin long pieces together, short requests do
     expect([nextIteration(), nextIteration(), nextIteration()].flat()).toContain('light')
   }
 })
+
+test('one slow run does not put a client with short requests behind all others', () => {
+  const { scheduler, clock, iterate } = handScheduler()
+  let [runs, ms] = [0, 0.1]
+  const light = scheduler.queue(() => {
+    clock.ms += ms
+    runs++
+  })
+  for (ms of [...Array<number>(8).fill(0.1), 300]) {
+    light.run()
+    iterate()
+  }
+  ms = 0.1
+  for (let i = 0; i < 200; i++) scheduler.queue().add(() => (clock.ms += 90))
+  iterate()
+  light.run()
+  for (let i = 0; i < 2; i++) iterate()
+  expect(runs).toBe(10)
+})
