@@ -8,7 +8,7 @@
 import { isUtf8 } from 'node:buffer'
 import { COLLECTIONS, type CollectionType } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { jsonBytes } from '../../runtime/json-records.ts'
+import { fromBase64, jsonBytes } from '../../runtime/json-records.ts'
 
 interface KeyRecord {
   readonly key: Buffer
@@ -61,6 +61,8 @@ export function parseRecord(bytes: Buffer): ImportRecord | string {
   const expiresAt = expiryOf(data['expiresAt'])
   if (typeof expiresAt === 'string') return expiresAt
   if (data['type'] !== undefined) return collectionOf(data, { key, expiresAt })
+  const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_NAMES.includes(name))
+  if (unused !== undefined) return `"${unused}" needs a "type"`
   const value = bytesOf(data, 'value', VALUE_BYTES_MAX)
   return typeof value === 'string' ? value : { key, value, expiresAt }
 }
@@ -74,7 +76,9 @@ function collectionOf(data: Record<string, unknown>, of: KeyRecord): MembersReco
   const base64 = data[`${name}Base64`]
   const members = membersOf(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
   if (members === null || members.length === 0) return `a ${type} has "${name}", such as ${example}`
-  return { ...of, type, members, more }
+  const used = base64 === undefined ? name : `${name}Base64`
+  const unused = ['value', 'valueBase64', ...MEMBER_NAMES].find((each) => each !== used && each in data)
+  return unused === undefined ? { ...of, type, members, more } : `has both "${used}" and "${unused}"`
 }
 
 /** Reads the members of a collection. @returns null: they have another form. */
@@ -96,10 +100,12 @@ const NOTHING = Buffer.alloc(0)
 const decoded = (text: string, encoding: Encoding): Buffer | null =>
   encoding === 'utf8' ? Buffer.from(text, 'utf8') : fromBase64(text)
 
+const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name}Base64`])
+
 /** The fields of `get --json` and `scan --json` are allowed as well. */
 const NAMES = new Set([
   ...['key', 'keyBase64', 'value', 'valueBase64', 'expiresAt', 'version', 'committed', 'type', 'more'],
-  ...Object.values(MEMBERS).flatMap(({ name }) => [name, `${name}Base64`]),
+  ...MEMBER_NAMES,
 ])
 
 function parseObject(text: string): Record<string, unknown> | string {
@@ -130,12 +136,6 @@ function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax:
 
 const kindOf = (value: unknown) =>
   value === null ? 'null' : Array.isArray(value) ? 'an array' : `a ${typeof value}`
-
-/** Decodes base64 strictly. Node skips wrong characters, and a damaged value would be stored. */
-function fromBase64(text: string): Buffer | null {
-  // A pattern that repeats a group would overflow the stack for a large value.
-  return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? Buffer.from(text, 'base64') : null
-}
 
 function expiryOf(moment: unknown): Date | null | string {
   if (moment === undefined || moment === null) return null

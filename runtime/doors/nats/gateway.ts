@@ -10,7 +10,7 @@ import { checkNodeName } from '../../../protocol/transport.ts'
 import { connectNats } from '../../../transport/nats-connect.ts'
 import { withoutSecrets } from '../../../transport/nats-url.ts'
 import { changeJson } from '../../json-records.ts'
-import { ENDPOINTS, parseRequest, type Reply } from './requests.ts'
+import { ENDPOINTS, type Endpoint, parseRequest, type Reply } from './requests.ts'
 import { StreamCheck } from './stream-check.ts'
 
 interface NatsGatewayOptions {
@@ -78,11 +78,11 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   })
   const group = service.addGroup(`catenary.${cluster}.kv`)
   const desk = new Desk(connection, options)
-  for (const [name, { describe }] of Object.entries(ENDPOINTS)) {
+  for (const [name, endpoint] of Object.entries(ENDPOINTS)) {
     group.addEndpoint(name, {
-      metadata: { format: describe },
+      metadata: { format: endpoint.describe },
       handler: (error, message) => {
-        if (error === null) void desk.onRequest(name, message)
+        if (error === null) void desk.onRequest(name, endpoint, message)
       },
     })
   }
@@ -153,7 +153,7 @@ class Desk {
     return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are at work` : null
   }
 
-  async onRequest(name: string, message: ServiceMsg): Promise<void> {
+  async onRequest(name: string, endpoint: Endpoint, message: ServiceMsg): Promise<void> {
     const waits = name === 'changes' ? 1 : 0
     const refusal = this.#refusalOf(waits === 1)
     if (refusal !== null) {
@@ -163,8 +163,8 @@ class Desk {
     this.#atWork++
     this.#waiting += waits
     try {
-      const reply = await ENDPOINTS[name]?.answer(this.#client, parseRequest(message.data))
-      message.respond(encode(reply ?? {}, this.#connection))
+      const reply = await endpoint.answer(this.#client, parseRequest(endpoint, message.data))
+      message.respond(encode(reply, this.#connection))
       this.#answered++
     } catch (error) {
       this.#failed++

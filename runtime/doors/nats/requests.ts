@@ -1,7 +1,8 @@
 /** Requests of plain NATS clients and their answers, in JSON. */
+import { isUtf8 } from 'node:buffer'
 import type { Bytes, Client, ConsistencyOption, StoredValue, WriteOutcome } from '../../../client/index.ts'
 import { StoreError } from '../../../protocol/errors.ts'
-import { changeJson, jsonBytes } from '../../json-records.ts'
+import { changeJson, fromBase64, jsonBytes } from '../../json-records.ts'
 
 type Json = Readonly<Record<string, unknown>>
 export type Reply = Record<string, unknown>
@@ -10,12 +11,21 @@ export type Reply = Record<string, unknown>
 const WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
 
+export interface Endpoint {
+  readonly describe: string
+  /** The fields that a request may have. It may have only one field of each inner list. */
+  readonly fields: readonly (string | readonly string[])[]
+  answer(client: Client, request: Json): Promise<Reply>
+}
+
+const KEY = ['key', 'keyBase64']
+const VALUE = ['value', 'valueBase64']
+
 /** Handlers by the last word of the subject. */
-export const ENDPOINTS: Readonly<
-  Record<string, { readonly describe: string; answer(client: Client, request: Json): Promise<Reply> }>
-> = {
+export const ENDPOINTS: Readonly<Record<string, Endpoint>> = {
   get: {
     describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
+    fields: [[...KEY, 'keys'], 'consistency', 'timeoutMs'],
     answer: async (client, request) => {
       const how = { ...timeout(request), ...consistency(request) }
       if (Array.isArray(request['keys'])) {
@@ -29,6 +39,7 @@ export const ENDPOINTS: Readonly<
   put: {
     describe:
       '{key, value, ifAbsent?, ifPresent?, ifVersion?, expiresInMs?, keepExpiry?} -> {applied, version}',
+    fields: [KEY, VALUE, 'ifAbsent', 'ifPresent', 'ifVersion', 'expiresInMs', 'keepExpiry', 'timeoutMs'],
     answer: async (client, request) =>
       outcome(
         await client.put(bytes(request, 'key'), bytes(request, 'value'), {
@@ -40,6 +51,7 @@ export const ENDPOINTS: Readonly<
   },
   delete: {
     describe: '{key, ifVersion?} -> {applied, version}',
+    fields: [KEY, 'ifVersion', 'timeoutMs'],
     answer: async (client, request) =>
       outcome(
         await client.delete(bytes(request, 'key'), {
@@ -51,6 +63,14 @@ export const ENDPOINTS: Readonly<
   cas: {
     describe:
       '{key, expected: value or null, or expectedVersion, value or null: delete} -> {applied, version, current}',
+    fields: [
+      KEY,
+      ['expected', 'expectedBase64', 'expectedVersion'],
+      VALUE,
+      'expiresInMs',
+      'keepExpiry',
+      'timeoutMs',
+    ],
     answer: async (client, request) => {
       const version = request['expectedVersion']
       const expected = typeof version === 'number' ? version : orNull(request, 'expected')
@@ -62,6 +82,7 @@ export const ENDPOINTS: Readonly<
   },
   incr: {
     describe: '{key, by?} -> {value}',
+    fields: [KEY, 'by', 'timeoutMs'],
     answer: async (client, request) => {
       const { by = 1 } = pick(request, { by: 'number' }) as { by?: number }
       return { value: await client.increment(bytes(request, 'key'), by, timeout(request)) }
@@ -69,6 +90,7 @@ export const ENDPOINTS: Readonly<
   },
   changes: {
     describe: '{prefix?, from?: seq or positions of the last answer, waitMs?} -> {changes, positions}',
+    fields: [['prefix', 'prefixBase64'], 'from', 'waitMs'],
     answer: changes,
   },
 }
@@ -121,8 +143,10 @@ const view = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, dat
 
 function bytes(request: Json, name: string): Bytes {
   const base64 = request[`${name}Base64`]
-  if (typeof base64 === 'string') return Buffer.from(base64, 'base64')
-  return text(request[name], name)
+  if (base64 === undefined) return text(request[name], name)
+  const decoded = typeof base64 === 'string' ? fromBase64(base64) : null
+  if (decoded === null) throw bad(`${name}Base64 is not base64 with padding`)
+  return decoded
 }
 
 const orNull = (request: Json, name: string): Bytes | null =>
@@ -156,9 +180,29 @@ const consistency = (request: Json): { consistency?: ConsistencyOption } =>
 
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
-/** Reads a JSON object; an empty message counts as an empty one. @throws {StoreError} `BAD_ARGUMENT`. */
-export function parseRequest(data: Uint8Array): Json {
+/**
+ * Reads a request. It refuses a field that would be ignored, because a misspelt condition must not become a
+ * write without a condition.
+ *
+ * @throws {StoreError} `BAD_ARGUMENT`.
+ */
+export function parseRequest({ fields }: Endpoint, data: Uint8Array): Json {
+  const request = parseObject(data)
+  const known = fields.flat()
+  const unknown = Object.keys(request).find((name) => !known.includes(name))
+  if (unknown !== undefined)
+    throw bad(`there is no field ${JSON.stringify(unknown.slice(0, 64))}; use any of ${known.join(', ')}`)
+  for (const choice of fields) {
+    const given = typeof choice === 'string' ? [] : choice.filter((name) => name in request)
+    if (given.length > 1) throw bad(`give only one of ${given.join(' and ')}`)
+  }
+  return request
+}
+
+/** Reads a JSON object; an empty message counts as an empty one. */
+function parseObject(data: Uint8Array): Json {
   if (data.length === 0) return {}
+  if (!isUtf8(data)) throw bad('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
   try {
     const request: unknown = JSON.parse(view(data).toString('utf8'))
     if (typeof request === 'object' && request !== null && !Array.isArray(request)) return request as Json

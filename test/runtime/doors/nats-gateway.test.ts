@@ -86,6 +86,14 @@ test('what makes no sense is told, as tools of NATS expect it and as JSON', asyn
     ['put', '{"key":"k","value":"v","ifVersion":"x"}', 'BAD_ARGUMENT', /ifVersion is a number/],
     ['put', `{"key":"${'k'.repeat(5000)}","value":"v"}`, 'TOO_LARGE', /limit/],
     ['changes', '{"from":"x"}', 'BAD_ARGUMENT', /from is a seq/],
+    ['put', '{"key":"k","value":"v","NX":true}', 'BAD_ARGUMENT', /no field "NX"/],
+    ['delete', '{"key":"k","ifValue":"v"}', 'BAD_ARGUMENT', /no field "ifValue"/],
+    ['incr', '{"key":"k","expiresInMs":5}', 'BAD_ARGUMENT', /no field "expiresInMs"/],
+    ['changes', '{"fromSeq":1}', 'BAD_ARGUMENT', /no field "fromSeq"/],
+    ['put', '{"key":"k","valueBase64":"!!!"}', 'BAD_ARGUMENT', /valueBase64 is not base64/],
+    ['put', '{"key":"k","value":"v","valueBase64":"AA=="}', 'BAD_ARGUMENT', /only one of value and/],
+    ['cas', '{"key":"k","expected":"a","expectedVersion":1,"value":"v"}', 'BAD_ARGUMENT', /only one of/],
+    ['put', Buffer.from('{"key":"k","value":"\xe9"}', 'latin1'), 'BAD_ARGUMENT', /not UTF-8/],
   ] as const
   for (const [name, request, code, message] of cases) {
     const answer = await plain.request(`catenary.main.kv.${name}`, request, { timeout: 5_000 })
