@@ -135,7 +135,9 @@ const NUMBER = /-(\d{1,3})$/
 export function memberNumberOf(id: string): number {
   const number = Number(NUMBER.exec(id)?.[1] ?? 0)
   if (number < 1 || number > 127)
-    throw new RangeError(`coordinator "${id}": its id must end in a number from 1 to 127`)
+    throw new RangeError(
+      `coordinator "${id}": its id must end in a number from 1 to 127 after a hyphen, as in coordinator-1`,
+    )
   return number
 }
 
