@@ -257,6 +257,15 @@ describe('roles over prefixes', () => {
     eve.close()
   })
 
+  test('the events of a key in another database need the grant for its full name', async () => {
+    ann = userNamed('ann', 'read:redis-db-1/users/', 'read:orders/')
+    const wire = await openAs('ann')
+    for (const channel of ['__keyspace@0__:users/1', '__keyspace@2__:users/1', '__keyspace@1__:orders/1'])
+      expect(await wire.ask('SUBSCRIBE', channel), channel).toMatch(/^-NOPERM/)
+    expect(await wire.ask('PSUBSCRIBE', '__keyspace@1__:users/*')).toMatch(/psubscribe/)
+    wire.close()
+  })
+
   test('users as Redis would show them, and changed elsewhere', async () => {
     const wire = await openAs('bob')
     expect(await wire.ask('ACL', 'USERS')).toBe(
@@ -330,6 +339,19 @@ test('CLIENT TRACKING tells of no key that the user may not read, and nobody but
   expect(await reader.reply()).toBe('>2\r\n$10\r\ninvalidate\r\n*1\r\n$7\r\nusers/1\r\n')
   reader.close()
   writer.close()
+})
+
+test('a cache that hears broadcasts is flushed when its rights change', async () => {
+  const flush = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
+  const reader = await openAs('ann')
+  await reader.ask('HELLO', '3')
+  expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST')).toBe('+OK\r\n')
+  ann.grants = grants('read:elsewhere/')
+  changed(ann, 'grants')
+  expect([await reader.ask('PING'), await reader.ask('PING')]).toEqual([flush, '+PONG\r\n'])
+  await reader.reply()
+  expect(await reader.ask('AUTH', 'eve', utf8('gehört'))).toBe(flush)
+  reader.close()
 })
 
 test('whoever may read some keys can keep them in a cache with RESP2, too', async () => {

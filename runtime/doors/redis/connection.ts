@@ -113,6 +113,7 @@ export class Connection extends ClientState implements RedisSession {
   /** @throws {ReplyError} the user has too many connections. */
   set principal(principal: Principal | null) {
     if (!this.door.takePlace(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (principal !== this.#principal) this.door.tracking.onRightsChanged(this)
     this.#principal = principal
     if (principal === null) this.#expectLogin()
     else this.door.strangers.forget(this)

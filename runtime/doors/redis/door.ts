@@ -196,6 +196,7 @@ export class Door implements ConnectionDoor {
     for (const connection of [...this.#connections.values()]) {
       if (connection.principal !== principal) continue
       if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()
+      else this.tracking.onRightsChanged(connection)
     }
   }
 

@@ -3,6 +3,7 @@ import { isAdmin, mayOver, type Principal, type Role } from '../../../protocol/a
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { type ClientState, KINDS, type Kind } from './client-state.ts'
 import { type Command, fullName, keysOf } from './command.ts'
+import { areaOf, DATABASES } from './databases.ts'
 import { prefixOf } from './glob.ts'
 import type { Args } from './request-reader.ts'
 
@@ -15,7 +16,8 @@ interface Refusal {
 }
 
 const EVERYTHING = asKey('')
-const KEYSPACE = '__keyspace@0__:'
+/** The beginning of the channels for the events of one key, by the number of its database. */
+const KEYSPACES = Array.from({ length: DATABASES }, (_, database) => `__keyspace@${database}__:`)
 /** The channel where client-side caching in RESP2 tells of changed keys. */
 export const INVALIDATIONS = '__redis__:invalidate'
 /** The prefix of all channels of keyspace events. */
@@ -101,7 +103,8 @@ export function mayHear(principal: Principal, kind: Kind, channel: string): bool
 
 /** The prefix of the keys whose events such channels carry; null if they carry none. */
 function areaOfEvents(begins: string, isPattern: boolean): Key | null {
-  if (begins.startsWith(KEYSPACE)) return asKey(begins.slice(KEYSPACE.length))
+  for (const [database, keyspace] of KEYSPACES.entries())
+    if (begins.startsWith(keyspace)) return asKey(areaOf(database) + begins.slice(keyspace.length))
   const mayBeOne = begins.startsWith(EVENTS) || (isPattern && EVENTS.startsWith(begins))
   return mayBeOne ? EVERYTHING : null
 }

@@ -221,6 +221,11 @@ export class Tracking implements ChangeListener {
     for (const client of this.#broadcasts) this.#tell(client, null)
   }
 
+  /** Broadcasts only name keys that the user may read now. It may have cached others before. */
+  onRightsChanged(client: ClientState): void {
+    if (this.#broadcasts.has(client)) this.#tell(client, null)
+  }
+
   /** Nobody knows what has changed, so everything that was read has to be forgotten. */
   onLost(): void {
     this.#flushedAtMs = this.#door.ports.timers.nowMs()
