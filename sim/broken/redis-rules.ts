@@ -48,6 +48,16 @@ export const REDIS_RULES = {
       redis: true,
     },
   },
+  'second-read-hides-change': {
+    rule: 'a change invalidates the oldest reply that a client may keep',
+    source: {
+      file: `${FOLDER}/tracking.ts`,
+      find: 'Math.min(at, earlier ?? at)',
+      replace: 'at',
+      noticed: { by: 4, within: 200 },
+      redis: true,
+    },
+  },
   'multi-untracked': {
     rule: 'reads within MULTI are tracked',
     source: {

@@ -107,6 +107,11 @@ const REGRESSIONS: readonly Regression[] = [
     found: 'the observer counted the lease of a replica that its server had dropped with the chain',
     cured: 'sim/observer/replica-observer.ts (onServerMoved)',
   },
+  {
+    run: { seed: 4, redis: true },
+    found: 'a cached reply was never invalidated, because another command had read the changed key',
+    cured: 'runtime/doors/redis/tracking.ts; test/redis/late-changes.test.ts',
+  },
 ]
 
 describe('what once failed', () => {

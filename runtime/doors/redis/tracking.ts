@@ -51,7 +51,7 @@ interface TrackingOptions {
 }
 
 export class Tracking implements ChangeListener {
-  /** The readers of each key, and the commit that each of them has seen. */
+  /** The readers of each key, and the oldest commit that each of them has seen. */
   readonly #readers = new Map<Key, Map<Reader, number>>()
   #readBytes = 0
   readonly #readBytesMax: number
@@ -136,8 +136,10 @@ export class Tracking implements ChangeListener {
         readers = new Map()
         this.#readers.set(key, readers)
       }
-      if (!readers.has(reader)) this.#readBytes += key.length + READER_BYTES
-      readers.set(reader, at)
+      // The oldest read counts: the client may still keep the reply of another command on this key.
+      const earlier = readers.get(reader)
+      if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
+      readers.set(reader, Math.min(at, earlier ?? at))
     }
     while (this.#readBytes > this.#readBytesMax) {
       const [oldest] = this.#readers

@@ -1,0 +1,39 @@
+/** Tracking while the change feed is behind the reads, as at a proxy or at a replica with a dirty key. */
+import { expect, test } from 'vitest'
+import type { FeedItem } from '../../client/chain-feed.ts'
+import { ANYBODY } from '../../protocol/access.ts'
+import { asKey } from '../../protocol/ids.ts'
+import type { ChangeFollower } from '../../runtime/doors/redis/change-follower.ts'
+import { ClientState } from '../../runtime/doors/redis/client-state.ts'
+import { ReplyWriter } from '../../runtime/doors/redis/reply-writer.ts'
+import { Tracking } from '../../runtime/doors/redis/tracking.ts'
+import { host } from '../support/program-host.ts'
+
+class Client extends ClientState {
+  principal = ANYBODY
+  readonly closed = false
+  readonly follows = false
+  readonly heard = new ReplyWriter()
+
+  giveUp(): void {}
+
+  say(write: (reply: ReplyWriter) => void): void {
+    write(this.heard)
+  }
+}
+
+test('a second read of a key does not hide a change from the reply of the first', () => {
+  const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = { begin: () => {}, hasPassed: () => false }
+  const door = { changes: changes as ChangeFollower, ports: host.ports, proxies: false }
+  const tracking = new Tracking({ door, find: () => null, bytesMax: 1024 })
+  const client = new Client()
+  const key = asKey('list')
+  client.protocol = 3
+  tracking.begin(client, { redirect: null, broadcast: false, prefixes: [], opt: null, noLoop: false })
+
+  tracking.note(client, [key], 5) // LLEN, before the change
+  tracking.note(client, [key], 6) // EXISTS, after it
+  tracking.onChanges([{ change: { key, seq: 6 } } as FeedItem])
+
+  expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
+})
