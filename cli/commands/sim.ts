@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import { REPLICATIONS } from '../../protocol/cluster.ts'
-import { ALL_KINDS, parseFaults } from '../../sim/faults/kinds.ts'
+import { ALL_KINDS, BEYOND_PROMISES, parseFaults } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
@@ -58,6 +58,7 @@ export const simCommand = command({
   epilogue: 'Exit status 0: no failure. 1: a seed failed, and is named. 2: wrong options.',
   handler: async (argv) => {
     const choice = toChoice(argv)
+    refuseRedisWithoutChecks(choice.options)
     // Load the simulator only here, because data servers start with the same program.
     if (argv.seed === undefined) {
       const { simulateMany } = await import('../sim/many.ts')
@@ -99,6 +100,13 @@ function toChoice(argv: SimArguments): SimChoice {
     out: argv.out ?? null,
     json: argv.json,
   }
+}
+
+function refuseRedisWithoutChecks({ redis, replication = 'craq', faults, plan }: SimChoice['options']): void {
+  const beyond = (plan?.kinds ?? faults)?.find((kind) => BEYOND_PROMISES.includes(kind))
+  if (redis !== true) return
+  if (replication !== 'craq') throw new UsageError('--redis needs --replication craq')
+  if (beyond !== undefined) throw new UsageError(`--redis cannot check anything under the fault ${beyond}`)
 }
 
 function toAmount(argv: SimArguments) {
