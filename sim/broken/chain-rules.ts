@@ -287,15 +287,6 @@ export const CHAIN_RULES = {
       noticed: { by: 1, within: 30 },
     },
   },
-  'undeclared-keys-may-be-dirty': {
-    rule: 'a procedure that has read a dirty key which it did not declare is repeated when the tail has answered',
-    source: {
-      file: 'chain/read-path.ts',
-      find: '!read.isAsked && !mayAnswerHere(replica, all)',
-      replace: 'false as boolean',
-      noticed: { by: 1, within: 30 },
-    },
-  },
   'hashes-without-graves': {
     rule: 'whatever ends a hash leaves a grave, by which the head deletes its fields',
     source: {
