@@ -38,6 +38,8 @@ export interface Command {
   readonly subcommands?: readonly string[]
   /** Carries the command out on a snapshot, perhaps several times. Absent: it is no command on keys. */
   readonly run?: Run
+  /** Remembers the script of a request at the server of its client, although another server may run it. */
+  readonly remember?: (args: Args, scripts: Scripts) => void
   /** Turns a request that only this server understands into one that all do. Null: it cannot. */
   readonly complete?: (args: Args, scripts: Scripts) => Args | null
 }

@@ -107,6 +107,7 @@ function completedAll(given: readonly Request[], scripts: Scripts): readonly Req
 }
 
 function completed(request: Request, scripts: Scripts): Request {
+  request.command.remember?.(request.args, scripts)
   const args = request.command.complete?.(request.args, scripts) ?? null
   return args === null ? request : { command: commandOf(args), args }
 }

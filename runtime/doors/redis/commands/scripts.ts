@@ -46,7 +46,6 @@ function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Ar
 function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
   const { scripts } = space.host
   const source = args.text(1)
-  scripts.remember(source)
   const given = keysGiven(args)
   const allowed = new ScriptKeys(keysDeclared(args), space)
   const { area } = args
@@ -112,6 +111,7 @@ function evaluation(name: string, find: Find): Command {
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysDeclared,
+    ...(!isHash && { remember: (args: Args, scripts: Scripts) => scripts.remember(args.text(1)) }),
     ...(isHash && {
       complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
@@ -157,6 +157,9 @@ export const scriptCommands = (find: Find): readonly SessionCommand[] => [
   ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
   {
     ...container('script', SCRIPT),
+    remember: (args, scripts) => {
+      if (args.count === 3 && args.lower(1) === 'load') scripts.remember(args.text(2))
+    },
     flags: ['noscript'],
     group: 'scripting',
     summary: 'Keeps scripts, so that EVALSHA needs only their hash.',

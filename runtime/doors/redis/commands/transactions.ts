@@ -57,6 +57,9 @@ function exec(session: RedisSession): void {
   multi.clear()
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
+  // SCRIPT LOAD runs after the commands on keys, but an EVALSHA among them may need its script.
+  for (const { command, args } of calls)
+    if (command.serve !== undefined) command.remember?.(args, session.door.host.scripts)
   session.pipeline.addTransaction({
     requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
