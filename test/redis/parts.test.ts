@@ -122,6 +122,7 @@ test('however many connections a user has, his writes leave room for those of ot
   const door = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
     writesOnWay: new WritesOnWay(),
+    wallMs: () => 0,
     routeFor,
   }
   const args = Args.of(['SET', 'k', 'v'])

@@ -13,13 +13,14 @@ import type {
 import { asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import { answerBytesOf, decodeAnswer, effectsIn, type Watched } from '../../../protocol/programs.ts'
 import type { Command, Request } from './command.ts'
+import { readSetOptions } from './commands/set-options.ts'
 import { showValue } from './commands/strings.ts'
 import { Program, runProgram } from './program.ts'
 import { ProgramStopped } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import { Args } from './request-reader.ts'
 import type { Done, RedisSession } from './session.ts'
-import { NEVER, plain } from './space.ts'
+import { plain } from './space.ts'
 
 /** A request whose keys are known. */
 export interface KeyedRequest extends Request {
@@ -67,12 +68,15 @@ const withArguments = (request: KeyedRequest): Request =>
     ? { command: request.command, args: Args.of(['get', ...request.keys]) }
     : request
 
-/** The result holds no part of the reader's buffer. */
+/** The result holds no part of the reader's buffer. @throws {ReplyError} SET has wrong options. */
 export function writeOf(work: Work, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)
   const { command, args, keys } = work.requests[0] as KeyedRequest
-  if (command.name === 'set' && args.count === 3)
-    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry: NEVER, condition: null }
+  const options = command.name === 'set' ? readSetOptions(args, 3, session.door.wallMs()) : null
+  if (options?.get === false) {
+    const { expiry, condition } = options
+    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
+  }
   return programOf(work, [{ command, args: args.keep() }], session)
 }
 
@@ -113,6 +117,8 @@ export function outcomeOf(
   if (result.type === 'failure') return result
   if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
   const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  if (result.type === 'unmatched')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
   if (command.type === 'put')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
   if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
@@ -128,6 +134,7 @@ export function outcomeOf(
   }
 }
 
+const showNull = (_: number, reply: ReplyWriter): void => reply.null()
 const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
 function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {

@@ -263,7 +263,7 @@ export class Pipeline {
     return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
   }
 
-  /** Gives a batch to the store. @throws {ReplyError} a transaction is too long, and was not sent. */
+  /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
   #send(batch: Batch): void {
     const session = this.#session
     const { store, writesOnWay, heldReplies } = this.#door
