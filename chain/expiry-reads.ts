@@ -59,7 +59,11 @@ export function expiredOf(
  * @returns whether the read was taken. Its answer must be discarded then.
  */
 export function awaitsVerdict(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
-  if (seen.length === 0) return false
+  // The rest is a function of its own, because its closures allocate memory as soon as it is called.
+  return seen.length > 0 && holdsBackForExpired(replica, read, seen)
+}
+
+function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
   const wallMs = timeOf(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
   if (expired.length === 0) return false

@@ -34,7 +34,7 @@ export const COUNTED_KEY_BYTES_MIN = 128
 /** Adds up keys as `COMMAND_KEY_BYTES_MAX` counts them. */
 export function countedKeyBytes(keys: readonly string[]): number {
   let bytes = 0
-  for (const { length } of keys) bytes += Math.max(length, COUNTED_KEY_BYTES_MIN)
+  for (let i = 0; i < keys.length; i++) bytes += Math.max(keys[i]?.length ?? 0, COUNTED_KEY_BYTES_MIN)
   return bytes
 }
 
