@@ -10,7 +10,8 @@ export class ClusterView {
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   #clusterId = ''
   readonly #readers: Readers
-  readonly #delegates: boolean
+  /** Whether the protocol is a chain. Only chains have a change feed, and give delegations. */
+  readonly hasChains: boolean
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, { host: string; port: number; zone: string }>()
   /** Addresses of the Redis doors. */
@@ -21,10 +22,9 @@ export class ClusterView {
   /** Calls that wait until both chains of a move are known as they are after it. */
   #waiting: (() => void)[] = []
 
-  /** @param delegates - whether replicas let clients answer reads by themselves. */
-  constructor(readers: Readers = 'any', delegates = false) {
+  constructor(readers: Readers = 'any', hasChains = false) {
     this.#readers = readers
-    this.#delegates = delegates
+    this.hasChains = hasChains
   }
 
   set clusterId(id: string) {
@@ -115,7 +115,7 @@ export class ClusterView {
     this.#map ??= {
       clusterId: this.#clusterId,
       readers: this.#readers,
-      ...(this.#delegates && { delegates: true }),
+      ...(this.hasChains && { delegates: true }),
       chains: [...this.#shown.values()],
       addresses: Object.fromEntries(this.#addresses),
     }

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ANYBODY, type Principal } from '../../protocol/access.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { effectsIn } from '../../protocol/programs.ts'
+import { PrimaryBackupHost } from '../../replication/primary-backup/host.ts'
 import { messageBytes } from '../../runtime/doors/redis/channels.ts'
 import { Program } from '../../runtime/doors/redis/program.ts'
 import { commandOf } from '../../runtime/doors/redis/registry.ts'
@@ -19,6 +20,20 @@ beforeAll(async () => {
 afterAll(async () => {
   await solo?.close()
   expect(solo.bugs).toEqual([])
+})
+
+test('a replication protocol without a change feed does not promise keyspace events', async () => {
+  const other = await startSoloServer({
+    protocol: { replication: 'primary-backup', makeHost: (options) => new PrimaryBackupHost(options) },
+  })
+  const wire = await RedisWire.open(other.door.port)
+  expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')).toMatch(
+    /^-ERR .* no keyspace events/,
+  )
+  expect(await wire.ask('CONFIG', 'GET', 'notify-keyspace-events')).toMatch(/\$0\r\n\r\n$/)
+  expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', '')).toBe('+OK\r\n')
+  await other.close()
+  expect(other.bugs).toEqual([])
 })
 
 const open = () => RedisWire.open(solo.door.port)

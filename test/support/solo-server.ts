@@ -24,6 +24,7 @@ import { proceduresOf } from '../../runtime/doors/redis/program.ts'
 import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../runtime/server/data-server.ts'
+import type { DataServerOptions } from '../../runtime/server/data-server-options.ts'
 import { carrierOver } from '../../runtime/server/outgoing.ts'
 import type { DataServerPorts } from '../../runtime/server/ports.ts'
 import type { DurableStore } from '../../runtime/storage/durable-store.ts'
@@ -40,6 +41,8 @@ export interface SoloServer {
 
 interface SoloOptions {
   readonly proxies?: boolean
+  /** Default: craq. */
+  readonly protocol?: Pick<DataServerOptions, 'replication' | 'makeHost'>
   /** Number of chains that share the slots. This server leads them all. Default: 1. */
   readonly chains?: number
   /** Bounds of the Redis door, where they are not the usual ones. */
@@ -134,6 +137,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       procedures: proceduresOf(programs),
       onReport: () => {},
       onStorageFailed: onBug,
+      ...options.protocol,
     },
     portsWithoutDisk(onBug),
   )

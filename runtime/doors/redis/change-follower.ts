@@ -83,7 +83,7 @@ const LAST_KEY = asKey('\xff'.repeat(16))
 export class ChangeFollower {
   readonly listeners: ChangeListener[] = []
   /** False in a cluster whose replication protocol has no change feed. */
-  isSupported = true
+  readonly isSupported: boolean
   readonly #door: FollowerDoor
   #feed: ChangeFeed | null = null
   #ticker: Timer | null = null
@@ -103,6 +103,7 @@ export class ChangeFollower {
 
   constructor(door: FollowerDoor) {
     this.#door = door
+    this.isSupported = door.store.view.hasChains
   }
 
   /** Begins to follow the changes, unless it does so already. */
@@ -310,7 +311,6 @@ export class ChangeFollower {
     this.#passOn(feed).catch((error: unknown) => {
       if (!(error instanceof StoreError)) return onBug(error)
       if (feed !== this.#feed) return
-      this.isSupported = error.code !== 'BAD_ARGUMENT'
       this.#closeFeed()
       this.#lose(null)
     })

@@ -73,7 +73,7 @@ type EventsDoor = Pick<DoorServices, 'changes' | 'channels' | 'ports' | 'proxies
 
 export class KeyspaceEvents implements ChangeListener {
   /** The value of `notify-keyspace-events`. */
-  classes = 'AKE'
+  classes: string
   readonly #door: EventsDoor
   /** The chains that were reported at the last tick. */
   #before: readonly ChainConfig[] = []
@@ -84,6 +84,7 @@ export class KeyspaceEvents implements ChangeListener {
 
   constructor(door: EventsDoor) {
     this.#door = door
+    this.classes = door.changes.isSupported ? 'AKE' : ''
     door.channels.onEventsWanted = () => {
       this.#before = this.#reported
       this.#sinceMs = door.ports.timers.nowMs()

@@ -13,6 +13,8 @@ import { asMaster, asReplica, informationOf, informLater } from './information.t
 const PATTERNS_MAX = 256
 const NO_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+const NO_EVENTS =
+  "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - there are no keyspace events with this --replication"
 
 const CONFIG: Subcommands = {
   get: {
@@ -38,6 +40,7 @@ const CONFIG: Subcommands = {
         if (name === 'notify-keyspace-events' && i + 1 < args.count) {
           const wanted = eventClasses(args.text(i + 1))
           if (wanted === null) throw new ReplyError(NO_EVENT_CLASS)
+          if (/[KE]/.test(wanted) && !door.changes.isSupported) throw new ReplyError(NO_EVENTS)
           classes = wanted
           continue
         }
