@@ -259,7 +259,7 @@ function drawPlan(
 
 function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
   if (replication === 'primary-backup')
-    return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => kind !== 'scale-chains') }
+    return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !MOVES_OF_SLOTS.includes(kind)) }
   if (!hasFixedMembers(replication)) return faults === undefined ? {} : { kinds: faults }
   return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !CHANGES_OF_MEMBERS.includes(kind)) }
 }
