@@ -24,6 +24,8 @@ const READS_PER_ROUND = 2
 
 export class CacheClient extends ListeningClient {
   protected readonly rule = 'a cached key that changes is invalidated'
+  /** A server flushes the caches after 3 s of silence. */
+  protected readonly pingsMax = 11
   #cache: Cached[] = []
   #database = 0
   #isOptIn = false

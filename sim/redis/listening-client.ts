@@ -8,17 +8,17 @@ export interface Debt {
   readonly what: string
 }
 
-export const PING_MS = 400
-/**
- * A server that has answered this many pings has had time enough to tell its client, or to notice that it
- * cannot. Pings count the time in which both run and reach each other, whatever is paused or cut.
- */
-const PINGS_MAX = 20
+const PING_MS = 400
 
 /** A client that stays at one server, and relies on being told of changes while its connection stands. */
 export abstract class ListeningClient extends RedisClient {
   /** The rule that a debt breaks if it is never paid. */
   protected abstract readonly rule: string
+  /**
+   * A server that has answered this many pings has had time enough to tell its client, or to notice that it
+   * cannot. Pings count the time in which both run and reach each other, whatever is paused or cut.
+   */
+  protected abstract readonly pingsMax: number
   #connection: RedisConnection | null = null
 
   /** Does some work on the connection, and returns what the server owes now. */
@@ -45,9 +45,12 @@ export abstract class ListeningClient extends RedisClient {
     if ((await connection.ask(['ping'])) === null) return 0
     const debts = await this.work(connection)
     if (!connection.isOpen) return 0
-    const late = debts.find((debt) => ++debt.pings > PINGS_MAX)
+    const late = debts.find((debt) => ++debt.pings > this.pingsMax)
     if (late !== undefined)
-      this.fail(this.rule, `${connection.address} has answered ${PINGS_MAX} pings and not told ${late.what}`)
+      this.fail(
+        this.rule,
+        `${connection.address} has answered ${this.pingsMax} pings and not told ${late.what}`,
+      )
     return debts.length
   }
 }

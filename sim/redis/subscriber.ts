@@ -22,6 +22,8 @@ interface OwedEvent extends Debt {
 
 export class Subscriber extends ListeningClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
+  /** A server disconnects its subscribers after 6 s of silence. */
+  protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
   #subscribed: RedisConnection | null = null
   /** The slots that the server reported when it did so. It must go on with them, or close the connection. */
