@@ -314,6 +314,7 @@ test('CLIENT REPLY leaves out what it was told to', async () => {
       'PING',
       'UNSUBSCRIBE two',
       'CLIENT REPLY ON',
+      ...['CLIENT REPLY OFF', 'INCR a', 'PING', 'RESET', 'GET a', 'CLIENT REPLY SKIP', 'RESET'],
       'PING end',
     ],
   ]

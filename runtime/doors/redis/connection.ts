@@ -417,7 +417,7 @@ export class Connection extends ClientState implements RedisSession {
     this.multi.clear()
     this.name = ''
     this.protocol = 2
-    this.#replies = 'all'
+    if (this.#replies === 'none') this.setReplies('all')
     this.readOnly = false
     this.area = areaOf(0)
     this.door.tracking.end(this)

@@ -79,9 +79,10 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
     'before disabling tracking for this client, and then re-enabling it with a different mode.'
   if (old !== null && old.broadcast !== mode.broadcast)
     throw new ReplyError(`ERR You can't switch BCAST mode on/off ${otherwise}`)
-  if (old !== null && old.opt !== mode.opt)
+  if (old !== null && old.opt !== null && mode.opt !== null && old.opt !== mode.opt)
     throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${otherwise}`)
   tracking.begin(session, mode)
+  if (mode.opt === null) session.caching = null
   reply.ok()
 }
 
@@ -93,11 +94,11 @@ const track: Serve = (session, args, reply, mayWait) => {
 }
 
 const setCaching: Serve = (session, args, reply) => {
-  const opt = session.tracking?.opt ?? null
-  if (opt === null)
+  if (session.tracking === null)
     throw new ReplyError(
       'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
     )
+  const { opt } = session.tracking
   const wanted = args.lower(2)
   if (wanted !== 'yes' && wanted !== 'no') syntaxError()
   if (wanted === 'yes' && opt !== 'in')
