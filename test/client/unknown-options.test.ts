@@ -69,7 +69,7 @@ describe('the client of the store', () => {
       ['transaction', { read: 'lock' }],
       ['transaction', { write }, { ifAbsent: true }],
       ['script', 'return 1', { keys: ['lock'], arguments: ['1'] }],
-      ['script', 'return 1'],
+      ['script', 'return 1', ['lock']],
       ['get', 'lock', { consistent: true }],
       ['get', 'lock', { consistency: { maxAgeMs: 5, maxVersions: 1 } }],
       ['getMany', 'lock'],

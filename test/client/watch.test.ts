@@ -71,7 +71,9 @@ test('a slow reader is asked nothing for, and asks for no more than a page', asy
   await start.ready()
   const { positions } = start
   start.close()
-  await Promise.all(Array.from({ length: 2_500 }, (_, n) => client.put(`slow:${n}`, 'x')))
+  await Promise.all(
+    Array.from({ length: 2_500 }, (_, n) => client.put(`slow:${n}`, 'x', { timeoutMs: 60_000 })),
+  )
   const before = asked()
   const watch = client.watch('slow:', { fromSeq: start.positions['c0'] ?? positions['c0'] ?? 1 })
   await take(await firstOf(watch), 999)

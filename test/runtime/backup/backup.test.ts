@@ -327,11 +327,10 @@ test('collections come back as they were, in a cluster with other data, other se
       await client.expire(key, { at: LATER })
     }
     await client.put('plain', 'value')
-    const add = "for i = 1, 3000 do redis.call('ZADD', KEYS[1], i / 7, 'm' .. i) end"
-    await client.script(`redis.call('ZADD', KEYS[1], '-inf', ARGV[1]) ${add}`, {
-      keys: ['z'],
-      args: ['least'],
-    })
+    const add = "for i = ARGV[1] + 1, ARGV[1] + 200 do redis.call('ZADD', KEYS[1], i / 7, 'm' .. i) end"
+    for (let from = 0; from < 3000; from += 200)
+      await client.script(add, { keys: ['z'], args: [String(from)] })
+    await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
     await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
     await client.script("for i = 1, 2500 do redis.call('LPUSH', KEYS[1], i) end", { keys: ['l'] })
     // Its fields are still there when the backup begins.

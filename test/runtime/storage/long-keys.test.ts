@@ -10,27 +10,6 @@ import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import { type LmdbStore, openLmdbStore } from '../../../runtime/storage/lmdb-store.ts'
 
-/** Counts the rows that the cursors of this thread read. */
-const cursors = vi.hoisted(() => ({ rows: 0 }))
-
-vi.mock('lmdb', async (original) => {
-  const real = await original<typeof lmdb>()
-  const open = (options: lmdb.RootDatabaseOptionsWithPath) => {
-    const root = real.open(options)
-    const openDB = root.openDB.bind(root)
-    return Object.assign(root, {
-      openDB(named: lmdb.DatabaseOptions & { name: string }) {
-        const database = openDB(named)
-        const getRange = database.getRange.bind(database)
-        return Object.assign(database, {
-          getRange: (range: lmdb.RangeOptions) => getRange(range).filter(() => ++cursors.rows > 0),
-        })
-      },
-    })
-  }
-  return { ...real, open }
-})
-
 let path: string
 let opened: LmdbStore | null = null
 
@@ -53,10 +32,20 @@ function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | nu
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
 }
 
+/** Counts the rows that cursors read. The library lists its open databases, but its types do not say so. */
 function rowsReadBy(read: () => readonly { key: string }[], expected: readonly string[]): number {
-  cursors.rows = 0
-  expect(read().map(({ key }) => key)).toEqual(expected)
-  return cursors.rows
+  let rows = 0
+  const databases: Map<string, lmdb.Database> = Reflect.get(lmdb, 'allDbs')
+  const spies = Array.from(databases.values(), (database) => {
+    const getRange = database.getRange.bind(database)
+    return vi
+      .spyOn(database, 'getRange')
+      .mockImplementation((range) => getRange(range).filter(() => ++rows > 0))
+  })
+  const keys = read().map(({ key }) => key)
+  for (const spy of spies) spy.mockRestore()
+  expect(keys).toEqual(expected)
+  return rows
 }
 
 const scan = (store: LmdbStore, prefix: string, after: string | null, limit: number) =>
