@@ -176,6 +176,14 @@ export class Collection {
     }
   }
 
+  /** Removes different members that it has, and closes it. If these are all, only the root is deleted. */
+  removeAll(names: readonly string[], remove = (name: string) => this.delete(name)): void {
+    if (names.length === 0) return
+    if (names.length === this.size) return this.#space.delete(this.key)
+    for (const name of names) remove(name)
+    this.close()
+  }
+
   /** Writes the root anew, as every change of a part needs. The collection ends with its last member. */
   close(): void {
     if (this.size === 0) {

@@ -68,6 +68,12 @@ export function removeScored(zset: Collection, name: string): boolean {
   return zset.delete(name)
 }
 
+/** Removes members that the set has, and closes it. */
+export function removeMembers(zset: Collection, members: readonly Scored[]): void {
+  const names = members.map(({ name }) => name)
+  zset.removeAll(names, (name) => removeScored(zset, name))
+}
+
 /**
  * Yields the members by score and, where scores are equal, by name.
  *

@@ -34,8 +34,7 @@ const pop: Run = (space, args, reply) => {
   const count = args.count === 3 ? countAt(args, 2) : 1
   const set = stored(space, args)
   const popped = set?.draw(count, () => space.random()).map(({ name }) => name) ?? []
-  for (const name of popped) set?.delete(name)
-  if (popped.length > 0) set?.close()
+  set?.removeAll(popped)
   if (args.count === 3) reply.textSet(popped)
   else reply.textOrNull(popped[0])
 }

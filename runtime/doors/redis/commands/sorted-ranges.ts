@@ -5,7 +5,7 @@ import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { membersIn, type Range, type RangeType, rangeAt, type Slice, within } from '../sorted-range.ts'
-import { removeScored } from '../sorted-set.ts'
+import { removeMembers } from '../sorted-set.ts'
 import type { Space } from '../space.ts'
 import { showMembers, storeMembers } from './sorted-sets.ts'
 
@@ -106,8 +106,7 @@ const removing = (name: string, type: RangeType): Command => ({
     const zset = collectionAt(space, keyAt(args, 1), 'zset')
     if (zset === null) return reply.integer(0)
     const found = membersIn(zset, range)
-    for (const { name } of found) removeScored(zset, name)
-    if (found.length > 0) zset.close()
+    removeMembers(zset, found)
     reply.integer(found.length)
   },
 })

@@ -7,7 +7,15 @@ import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import { membersIn } from '../sorted-range.ts'
-import { inOrder, removeScored, type Scored, scoreAt, scoreOf, setScore } from '../sorted-set.ts'
+import {
+  inOrder,
+  removeMembers,
+  removeScored,
+  type Scored,
+  scoreAt,
+  scoreOf,
+  setScore,
+} from '../sorted-set.ts'
 import type { Space } from '../space.ts'
 import { countAt, type Look, pick, remove, scan, size } from './members.ts'
 
@@ -119,8 +127,7 @@ const pop =
     const zset = stored(space, args)
     const all = { type: 'rank', first: 0, last: count - 1 } as const
     const popped = zset === null || count === 0 ? [] : membersIn(zset, all, { isReverse, offset: 0, count })
-    for (const { name } of popped) if (zset !== null) removeScored(zset, name)
-    if (popped.length > 0) zset?.close()
+    if (zset !== null) removeMembers(zset, popped)
     showMembers(popped, reply, { withScores: true }, hasCount && reply.protocol === 3)
   }
 
