@@ -176,10 +176,10 @@ export class Collection {
     }
   }
 
-  /** Removes different members that it has, and closes it. If these are all, only the root is deleted. */
+  /** Removes different members that it has, and closes it. If a large one ends, only its root is deleted. */
   removeAll(names: readonly string[], remove = (name: string) => this.delete(name)): void {
     if (names.length === 0) return
-    if (names.length === this.size) return this.#space.delete(this.key)
+    if (names.length === this.size && this.size > DELETED_MAX) return this.#space.delete(this.key)
     for (const name of names) remove(name)
     this.close()
   }
