@@ -186,6 +186,7 @@ export class Calls {
     requests: readonly (readonly Bytes[])[],
     options: GetOptions & { readonly writes: boolean; readonly refusal: ErrorCode },
   ): Promise<readonly Uint8Array[]> {
+    checkKeyBytes('script', keys)
     if (keys.length > 0) this.checkOneChain(keys)
     const command = encodeProgram(requests.map(toArguments), { keys, protocol: 3, watched: new Map() })
     const answer = await (options.writes

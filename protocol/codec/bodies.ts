@@ -1,4 +1,4 @@
-import { BODY_ITEMS_MAX } from '../limits.ts'
+import { BODY_BYTES_MAX, BODY_ITEMS_MAX, CLIENT_ITEMS_MAX } from '../limits.ts'
 import { beginBody, type FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
 
@@ -17,12 +17,6 @@ export function familyIn(reader: FieldReader): number {
 }
 
 /**
- * A body ends before the message that would make it longer. A single message may be longer, up to the size of
- * a frame.
- */
-const BODY_BYTES_MAX = 8 * 1024 * 1024
-
-/**
  * Encodes messages into as many bodies as their receiver needs. A receiver bounds the messages, the list
  * items and the bytes of each body. Every sender of batches uses this function.
  *
@@ -37,12 +31,13 @@ export function encodeBodies<Message>(
   cluster = '',
 ): Uint8Array[] {
   const bodies: Uint8Array[] = []
+  const itemsMax = family === FAMILY.client ? CLIENT_ITEMS_MAX : BODY_ITEMS_MAX
   let to = begin(family, cluster)
   let count = 0
   for (const message of messages) {
     const { length } = to
     write(to, message)
-    if (count > 0 && (count >= messagesMax || to.length > BODY_BYTES_MAX || to.items > BODY_ITEMS_MAX)) {
+    if (count > 0 && (count >= messagesMax || to.length > BODY_BYTES_MAX || to.items > itemsMax)) {
       to.rewind(length)
       bodies.push(to.end())
       to = begin(family, cluster)

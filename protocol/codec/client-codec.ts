@@ -17,7 +17,7 @@ import {
   type RequestNumber,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
-import { CLIENT_MESSAGES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
+import { BODY_BYTES_MAX, CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
 import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
 import {
@@ -136,6 +136,7 @@ export function decodeServerBatch(body: Uint8Array): ServerMessage[] {
 }
 
 export function readClientMessages(reader: FieldReader): ClientMessage[] {
+  reader.limit({ itemsMax: CLIENT_ITEMS_MAX, keyBytesMax: BODY_BYTES_MAX })
   const messages: ClientMessage[] = []
   while (!reader.done) {
     if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessages(CLIENT_MESSAGES_MAX)

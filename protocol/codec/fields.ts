@@ -49,6 +49,9 @@ export class FieldReader {
   readonly #view: DataView
   #at = 0
   #items = 0
+  #itemsMax = BODY_ITEMS_MAX
+  #keyBytes = 0
+  #keyBytesMax = Number.POSITIVE_INFINITY
 
   constructor(body: Uint8Array) {
     // Use one class of arrays: with several, the engine makes each access slower. Values are also cut from
@@ -56,6 +59,12 @@ export class FieldReader {
     this.#bytes =
       body.constructor === Uint8Array ? body : new Uint8Array(body.buffer, body.byteOffset, body.byteLength)
     this.#view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+  }
+
+  /** Bounds the list items and the bytes of keys in this body, because these take the most time to read. */
+  limit({ itemsMax, keyBytesMax }: { readonly itemsMax: number; readonly keyBytesMax: number }): void {
+    this.#itemsMax = itemsMax
+    this.#keyBytesMax = keyBytesMax
   }
 
   get done(): boolean {
@@ -122,6 +131,9 @@ export class FieldReader {
   key(): Key {
     const length = this.count()
     const at = this.#take(length)
+    this.#keyBytes += length
+    if (this.#keyBytes > this.#keyBytesMax)
+      throw new CodecError(`a body with more than ${this.#keyBytesMax} bytes of keys`)
     return asKey(latin1(this.#bytes, at, at + length))
   }
 
@@ -183,7 +195,7 @@ export class FieldReader {
     const length = this.count()
     if (length > this.#bytes.length - this.#at) return this.#refuse('a list that long')
     this.#items += length
-    if (this.#items > BODY_ITEMS_MAX) throw new CodecError(`a body of more than ${BODY_ITEMS_MAX} items`)
+    if (this.#items > this.#itemsMax) throw new CodecError(`a body of more than ${this.#itemsMax} items`)
     return length
   }
 

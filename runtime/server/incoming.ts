@@ -137,11 +137,12 @@ export class Incoming {
       throw new FrameError(
         `it speaks to cluster "${other}"; this server belongs to "${this.#options.clusterId}"`,
       )
-    if (!principal.member)
-      throw new FrameError(`user "${principal.name}" speaks as only servers of the cluster may`)
+    if (!principal.member) throw noMember(principal)
   }
 
   #requestsIn(client: string, body: Body, principal: Principal): readonly ClientMessage[] {
+    // Messages of servers have wider bounds, so those of a user are refused unread.
+    if (body instanceof Uint8Array && isOfServer(body)) throw noMember(principal)
     const batch = body instanceof Uint8Array ? clientsBatchOf(body) : body
     if (batch.type === 'chain') this.#checkServer(batch, principal)
     if (batch.type !== 'client') return []
@@ -177,6 +178,9 @@ export class Incoming {
     noteUnread(hosted, this.#options.logger)
   }
 }
+
+const noMember = ({ name }: Principal): FrameError =>
+  new FrameError(`user "${name}" speaks as only servers of the cluster may`)
 
 /** Whether a body has messages between servers, as its first bytes say. */
 function isOfServer(body: Uint8Array): boolean {

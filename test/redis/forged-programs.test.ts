@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { type Arguments, decodeAnswer, encodeProgram, type Watched } from '../../protocol/programs.ts'
 import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { LIMITS } from '../../runtime/doors/redis/settings.ts'
 import { runProgram } from '../support/program-host.ts'
 
 const OWN = asKey('own')
@@ -43,4 +44,17 @@ test('an undeclared key needs a grant of the sender, and one of the user for who
   expect(replyTo(OWN, '')).toContain("can't access")
   expect(replyTo('', OWN)).toContain("can't access")
   expect(replyTo(null, '')).toContain('not among its KEYS')
+})
+
+test('a program that is larger than any transaction is refused before it is decoded', () => {
+  const refusalOfAll = (requests: readonly Arguments[]) => {
+    const call = encodeProgram(requests, { keys: [], protocol: 2, watched: new Map() })
+    return Buffer.from(runProgram(call, EMPTY).reply).toString()
+  }
+  expect(refusalOfAll(Array(LIMITS.queuedMax + 1).fill(Args.of(['PING'])))).toContain(
+    'more than 32768 requests',
+  )
+  const long = Args.of(['PING'])
+  while (long.count < 2 * LIMITS.argumentsMax) long.add(4, 4)
+  expect(refusalOfAll([long])).toMatch(/more than \d+ items/)
 })

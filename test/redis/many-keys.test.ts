@@ -46,3 +46,14 @@ test('keys of more than 4 MiB are refused together, and nothing changes', async 
   expect(await wire.ask('WATCH', ...long)).toContain('at most 4194304 bytes')
   expect(await wire.ask('EXISTS', 'stays', ...long.slice(2))).toBe(':1\r\n')
 })
+
+test('a command or transaction that is too large is refused before its keys are looked at', async () => {
+  const value = 'v'.repeat(6 * 1024 * 1024)
+  expect(await wire.ask('SMISMEMBER', 'set', value, value, value)).toContain('a command has at most')
+  const members = Array<string>(70_000).fill('m')
+  const request = encodeRequest(['SADD', 'set', ...members])
+  wire.send(Buffer.concat([encodeRequest(['MULTI']), request, request]))
+  expect([await wire.reply(), await wire.reply()]).toEqual(['+OK\r\n', '+QUEUED\r\n'])
+  expect(await wire.reply()).toContain('131072 arguments together')
+  expect(await wire.ask('EXEC')).toContain('EXECABORT')
+})

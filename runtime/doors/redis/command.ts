@@ -1,5 +1,8 @@
 /** What the door knows about a command: its arguments, where its keys are, and how it is carried out. */
+
+import { refuseKey } from '../../../chain/refusals.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX, tooManyKeys } from '../../../protocol/limits.ts'
 import { ReplyError, wrongArity } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
@@ -60,8 +63,26 @@ export function checkArity(command: Pick<Command, 'arity'>, args: Args, name: st
   if (!takes(command, args)) throw new ReplyError(wrongArity(name))
 }
 
-/** Finds the keys of a command whose arity is right. */
+/** Finds the keys of a command whose arity is right. @throws {ReplyError} as `checkKeySizes` does. */
 export function keysOf(command: Command, args: Args): Key[] {
+  const keys = keysNamed(command, args)
+  checkKeySizes(keys)
+  return keys
+}
+
+/**
+ * Refuses keys that no replica would take, before they are hashed, sorted into slots or sent on by a proxy.
+ *
+ * @throws {ReplyError} one is too long, or they are too many.
+ */
+export function checkKeySizes(keys: readonly Key[]): void {
+  for (const key of keys)
+    if (key.length > KEY_BYTES_MAX) throw new ReplyError(`ERR ${refuseKey(key, KEY_BYTES_MAX)?.message}`)
+  const excess = tooManyKeys(keys)
+  if (excess !== null) throw new ReplyError(`ERR ${excess}`)
+}
+
+function keysNamed(command: Command, args: Args): Key[] {
   if (command.keysOf !== undefined) return command.keysOf(args)
   if (command.keys === undefined) return []
   const { first, step } = command.keys

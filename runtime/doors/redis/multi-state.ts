@@ -20,6 +20,7 @@ export class MultiState<Known extends Command> {
   isSpoilt = false
   calls: Request<Known>[] = []
   bytes = 0
+  #argumentCount = 0
   readonly watched = new Map<Key, Seq | null>()
   watchedBytes = 0
 
@@ -36,7 +37,13 @@ export class MultiState<Known extends Command> {
     const bytes = this.bytes + CALL_BYTES + call.args.byteLength
     if (bytes > LIMITS.queuedBytesMax)
       throw new ReplyError(`ERR a transaction has at most ${LIMITS.queuedBytesMax} bytes`)
+    const argumentCount = this.#argumentCount + call.args.count
+    if (this.calls.length >= LIMITS.queuedMax || argumentCount > LIMITS.argumentsMax)
+      throw new ReplyError(
+        `ERR a transaction has at most ${LIMITS.queuedMax} commands with ${LIMITS.argumentsMax} arguments together`,
+      )
     this.bytes = bytes
+    this.#argumentCount = argumentCount
     this.calls.push(call)
   }
 
@@ -58,6 +65,7 @@ export class MultiState<Known extends Command> {
     this.isSpoilt = false
     this.calls = []
     this.bytes = 0
+    this.#argumentCount = 0
     this.unwatch()
   }
 }

@@ -14,7 +14,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
-import { type Command, isWrite, keysOf } from './command.ts'
+import { type Command, checkKeySizes, isWrite, keysOf } from './command.ts'
 import { failureText } from './failures.ts'
 import type { Holding } from './held-replies.ts'
 import {
@@ -131,7 +131,8 @@ export class Pipeline {
       args,
       keys: keysOf(command, args),
     }))
-    const keys = [...requests.flatMap((request) => request.keys), ...watched.keys()]
+    const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
+    checkKeySizes(keys)
     this.#startAlone({ requests, keys, watched, isTracked }, transaction)
   }
 

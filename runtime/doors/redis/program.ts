@@ -9,7 +9,7 @@ import { ANYBODY, type Grant, type Principal } from '../../../protocol/access.ts
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import type { Call } from '../../../protocol/commands.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
-import { KEY_BYTES_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
+import { BODY_BYTES_MAX, READ_BYTES_MAX } from '../../../protocol/limits.ts'
 import {
   CHANGED,
   encodeProgram,
@@ -65,7 +65,7 @@ export class Program implements Call {
 
   constructor(given: readonly Request[], { protocol, principal, door }: Asker, options: ProgramOptions = {}) {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
-    this.keys = keys.length < 2 ? keys : distinct(keys)
+    this.keys = keys.length < 2 ? keys : [...new Set(keys)]
     this.requests = completedAll(given, door.host.scripts)
     this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: door.proxies }
     this.user = principal
@@ -79,17 +79,11 @@ export class Program implements Call {
   }
 }
 
-/**
- * Leaves out repeated keys. If one is too long, only that one is left, and the store refuses the program.
- * So no work is spent on keys that cannot be valid.
- */
-const distinct = (keys: readonly Key[]): readonly Key[] => {
-  const tooLong = keys.find(({ length }) => length > KEY_BYTES_MAX)
-  return tooLong === undefined ? [...new Set(keys)] : [tooLong]
-}
-
 const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
   requests.flatMap(({ command, args }) => keysOf(command, args))
+
+/** A shorter script counts as this many bytes, because it takes time to put it in the place of its hash. */
+const SCRIPT_BYTES_MIN = 4096
 
 /** @throws {ReplyError} the requests are too long together, now that each hash has become its script. */
 function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
@@ -97,7 +91,7 @@ function completedAll(given: readonly Request[], scripts: Scripts): readonly Req
   return given.map((request, i) => {
     const whole = completed(request, scripts)
     // One request alone is never refused.
-    if (i > 0 && whole !== request) bytes += whole.args.byteLength
+    if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
     if (bytes > LIMITS.queuedBytesMax)
       throw new ReplyError(
         `ERR the scripts of a transaction have at most ${LIMITS.queuedBytesMax} bytes together`,
@@ -117,7 +111,7 @@ function readRequest(reader: FieldReader): Request {
   const args = new Args()
   args.area = reader.name()
   if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
-  for (let left = reader.count(); left > 0; left--) {
+  for (let left = reader.listLength(); left > 0; left--) {
     const start = reader.count()
     // Arguments that share their bytes could be far longer together than their request.
     if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
@@ -172,17 +166,30 @@ function reachOf(
   return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
 }
 
+/**
+ * Any native client can send a program, and it is decoded before its work is counted. These bounds leave room
+ * for the largest transaction that a listener takes, with its watched keys, its scripts and the grants.
+ */
+const PROGRAM_LIMITS = { itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax, keyBytesMax: BODY_BYTES_MAX }
+const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + BODY_BYTES_MAX
+
 /** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
 function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
+  if (procedure.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(procedure)
+  reader.limit(PROGRAM_LIMITS)
   const mode = readMode(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
-  const requests = reader.list(readRequest)
+  const count = reader.listLength()
+  if (count > LIMITS.queuedMax) throw new CodecError(`more than ${LIMITS.queuedMax} requests`)
+  const requests = Array.from({ length: count }, () => readRequest(reader))
   if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
   const given = new Set(keys)
   // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
-  if ([...versions.map(([key]) => key), ...keysOfAll(requests)].some((key) => !given.has(key)))
+  const isForeign = (key: Key) => !given.has(key)
+  const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
+  if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
     throw new ReplyError('ERR a program may only use the keys that it names')
   const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
   const user = grants === null ? null : userWith(grants)

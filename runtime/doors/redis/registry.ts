@@ -1,4 +1,5 @@
 /** All commands by name. No command imports this list: scripts get `findCommand`, others ask the door. */
+
 import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
 import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
@@ -25,6 +26,7 @@ import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import { ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
 import type { SessionCommand } from './session.ts'
+import { LIMITS } from './settings.ts'
 
 export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
   [
@@ -55,8 +57,6 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
 
 /** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
 const byHash = new Map<number, SessionCommand>()
-/** Most arguments of a command. Its keys are looked for before anything counts its work. */
-const ARGUMENTS_MAX = 131_072
 /** Most arguments of a command that is no part of a program, so that nothing counts its work. */
 const ARGUMENTS_UNCOUNTED_MAX = 16_384
 const LOWER = 0x20
@@ -77,14 +77,19 @@ for (const command of COMMANDS.values()) {
 const NAME_SHOWN = 128
 
 /**
- * Finds the command of a request. @throws {ReplyError} it is unknown, or has the wrong number of arguments.
+ * Finds the command of a request. Its size is checked here, because its keys are looked for before anything
+ * counts its work.
+ *
+ * @throws {ReplyError} it is unknown, too large, or has the wrong number of arguments.
  */
 export function commandOf(args: Args): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknown(args))
   checkArity(command, args, command.name)
-  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : ARGUMENTS_MAX
+  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : LIMITS.argumentsMax
   if (args.count > most) throw new ReplyError(`ERR '${command.name}' takes at most ${most} arguments`)
+  if (args.byteLength > LIMITS.commandBytesMax)
+    throw new ReplyError(`ERR a command has at most ${LIMITS.commandBytesMax} bytes`)
   return command
 }
 

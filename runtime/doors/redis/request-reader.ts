@@ -98,8 +98,7 @@ export class Args {
   }
 
   get byteLength(): number {
-    const [start, end] = this.#span()
-    return end - start
+    return this.count === 0 ? 0 : (this.ends[this.count - 1] ?? 0) - (this.starts[0] ?? 0)
   }
 
   #span(): [number, number] {

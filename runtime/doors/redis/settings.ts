@@ -54,6 +54,12 @@ export const LIMITS = {
   /** If the replies from one snapshot have more bytes, the next snapshot has fewer keys. */
   readBytesWanted: 256 * 1024,
   queuedBytesMax: 16 * 1024 * 1024,
+  /** Commands in one transaction. */
+  queuedMax: 32_768,
+  /** Arguments of one command, and of all commands in a transaction. */
+  argumentsMax: 131_072,
+  /** A longer command is read, and then refused. There is room for two of the longest values. */
+  commandBytesMax: 17 * 1024 * 1024,
 } as const
 
 export function settingsOf(door: { host: string; port: number; proxies: boolean; events: string }): Settings {

@@ -1,8 +1,11 @@
 /** Bodies that lie about their size, or would take a server too long. */
 import { describe, expect, test } from 'vitest'
 import { decodeBatch, decodeRequests } from '../../../protocol/codec/batch.ts'
+import { encodeClientBatch, encodeClientBodies } from '../../../protocol/codec/client-codec.ts'
 import { beginBody } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import { STRONG_READ } from '../../../protocol/commands.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { BODY_ITEMS_MAX, CLIENT_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../../../protocol/limits.ts'
 import { ENDLESS_COUNT, rawBody } from '../../support/raw-body.ts'
 
@@ -19,7 +22,7 @@ describe('a long body', () => {
     [
       'of a get of very many keys',
       withHeader(1, 2, 1, 'c0', 0, 0, 0x80, 0x80, 0x80, 1),
-      /more than 1048576 items/,
+      /more than 65536 items/,
     ],
     [
       'of a list longer than itself',
@@ -59,6 +62,22 @@ test('a client may say only so much in one body', () => {
   const allowed = decodeBatch(asks(CLIENT_MESSAGES_MAX))
   expect(allowed.type === 'client' && allowed.messages.length).toBe(CLIENT_MESSAGES_MAX)
   expect(() => decodeBatch(asks(CLIENT_MESSAGES_MAX + 1))).toThrow(/more than 16384 messages/)
+})
+
+test.each([
+  ['many keys', Array(32_768).fill(asKey('k')), /more than 65536 items/],
+  ['long keys', Array(1000).fill(asKey('k'.repeat(4096))), /bytes of keys/],
+])('the largest commands with %s pass, but not many in one body', (_, keys, sense) => {
+  const command = { type: 'get', keys } as const
+  const messages = Array(3).fill({
+    type: 'read',
+    call: 1,
+    chain: asChainId('c0'),
+    command,
+    options: STRONG_READ,
+  })
+  expect(() => decodeBatch(encodeClientBatch(messages))).toThrow(sense)
+  expect(encodeClientBodies(messages).map((body) => decodeBatch(body).type)).toEqual(['client', 'client'])
 })
 
 test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
