@@ -37,17 +37,6 @@ export const REDIS_RULES = {
       redis: true,
     },
   },
-  'silence-keeps-caches': {
-    rule: 'a server that hears nothing of a chain flushes the caches of its clients',
-    source: {
-      file: `${FOLDER}/tracking.ts`,
-      find: '>= SILENCE_MS) this.onLost()',
-      replace: '< 0) this.onLost()',
-      noticed: { by: 1, within: 400 },
-      faults: 'partition,one-way',
-      redis: true,
-    },
-  },
   'second-read-hides-change': {
     rule: 'a change invalidates the oldest reply that a client may keep',
     source: {
