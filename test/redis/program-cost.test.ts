@@ -81,6 +81,18 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
   expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
 })
 
+test('the commands of a script do not count twice, as work and as time', () => {
+  let nowMs = 0
+  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
+  const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+  const space = new Space(state, 0, null, host)
+  for (; nowMs < 80; nowMs += 10) {
+    space.scriptTime.check()
+    space.spend(10_000)
+  }
+  expect(space.cost).toBe(80_000)
+})
+
 test('a reply within a script has a bound', async () => {
   const nine = Array<string>(9).fill('KEYS[1]').join()
   expect(await ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(

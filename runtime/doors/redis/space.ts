@@ -105,9 +105,14 @@ export class Space {
 
   /** The time that the program's scripts have left. What they use is part of its cost, too. */
   get scriptTime(): TimeBudget {
-    this.#scriptTime ??= new TimeBudget(this.host.ports.scriptTimer, (ms) =>
-      this.spend(ms * COST_OF_SCRIPT_MS),
-    )
+    if (this.#scriptTime !== null) return this.#scriptTime
+    const costBefore = this.#cost
+    let usedMs = 0
+    // That time includes the commands of the scripts, which have counted their work already.
+    this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
+      usedMs += ms
+      this.spend(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
+    })
     return this.#scriptTime
   }
 

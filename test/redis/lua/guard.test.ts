@@ -8,7 +8,7 @@ import { ScriptStarved, ScriptStopped, TimeBudget } from '../../../runtime/doors
 import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
 
 const LARGE = "('x'):rep(20000)"
-const TOO_LONG = 'has run for more than 70 ms'
+const TOO_LONG = 'has run for more than 90 ms'
 
 function run(interpreter: Interpreter, source: string, timer: ScriptTimer, onCommand = () => {}): string {
   const reply = new ReplyWriter()

@@ -8,7 +8,7 @@ export class ScriptStopped extends ProgramStopped {}
 export class ScriptStarved extends ScriptStopped {}
 
 /** CPU time for all scripts of one request together, with their commands. Other clients wait meanwhile. */
-const SCRIPT_MS_MAX = 70
+const SCRIPT_MS_MAX = 90
 /** The CPU time is read this often. Most scripts end before it is read for the first time. */
 const MS_BETWEEN_READINGS = 2
 const TOO_LONG = `ERR the script has run for more than ${SCRIPT_MS_MAX} ms and was stopped; it has changed nothing`
