@@ -139,15 +139,17 @@ test('a transaction cannot load scripts without end', async () => {
   let nowMs = performance.now()
   fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
   const { scripts } = solo.door.host
-  const keep = scripts.keep.bind(scripts)
-  const slow = vi.spyOn(scripts, 'keep').mockImplementation((...given) => {
-    nowMs += 40
-    return keep(...given)
+  const load = scripts.interpreter.load.bind(scripts.interpreter)
+  const durationsMs = [40, 40, 40, 60]
+  vi.spyOn(scripts.interpreter, 'load').mockImplementation((...given) => {
+    nowMs += durationsMs.shift() ?? 0
+    load(...given)
   })
-  onTestFinished(() => slow.mockRestore())
+  const keep = vi.spyOn(scripts, 'keep')
+  onTestFinished(() => void vi.restoreAllMocks())
   const loads = Array<string[]>(10).fill(['SCRIPT', 'LOAD', 'return 2'])
   expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('was stopped')
-  expect(slow).toHaveBeenCalledTimes(3)
+  expect(keep).toHaveBeenCalledTimes(3)
   expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
 })
 
