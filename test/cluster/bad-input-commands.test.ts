@@ -89,13 +89,13 @@ describe('sizes', () => {
     const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST] })
     expect(await errorOf(reads)).toMatch(/^TOO_LARGE: transaction: .*reads.*8388608.*fewer keys/)
 
-    const keys = Array.from({ length: 100_000 }, (_, n) => asKey(`key/${n}`))
-    expect(await errorOf(client.transaction({ read: keys }))).toMatch(/^BAD_ARGUMENT: .*100000 keys.*1024/)
-    expect(await errorOf(client.getMany(keys))).toMatch(/^BAD_ARGUMENT: .*100000 keys.*1024/)
+    const keys = Array.from({ length: 40_000 }, (_, n) => asKey(`key/${n}`))
+    expect(await errorOf(client.transaction({ read: keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
+    expect(await errorOf(client.getMany(keys))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     const many = { type: 'transaction', compares: [], reads: keys, writes: [] } as const
-    expect(await stranger.refusalOf(write(many))).toMatch(/^BAD_ARGUMENT: .*100000 keys.*1024/)
+    expect(await stranger.refusalOf(write(many))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     expect(await stranger.refusalOf(read({ type: 'get', keys }))).toMatch(
-      /^BAD_ARGUMENT: .*100000 keys.*1024/,
+      /^TOO_LARGE: .*40000 keys.*4194304/,
     )
     stranger.end()
   })
