@@ -94,9 +94,7 @@ describe('sizes', () => {
     expect(await errorOf(client.getMany(keys))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     const many = { type: 'transaction', compares: [], reads: keys, writes: [] } as const
     expect(await stranger.refusalOf(write(many))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
-    expect(await stranger.refusalOf(read({ type: 'get', keys }))).toMatch(
-      /^TOO_LARGE: .*40000 keys.*4194304/,
-    )
+    expect(await stranger.refusalOf(read({ type: 'get', keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     stranger.end()
   })
 
