@@ -117,7 +117,7 @@ export type ProgramAnswer =
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
 
-/** What a program has done, as far as others than its client have to know. */
+/** The effects of a program that others than its client have to know. */
 export interface ProgramEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]

@@ -18,7 +18,7 @@ export interface Selection {
   readonly fromKey: number
 }
 
-/** What becomes of a key. A key is `unwanted` if it is not in the selection. */
+/** The outcome for a key. A key is `unwanted` if it is not in the selection. */
 export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
 
 /** A piece of the file. A large collection has several steps with one number. */

@@ -15,7 +15,7 @@ export const RETRY_MS = 200
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
 export abstract class RedisClient implements FurtherClient {
   readonly name: string
-  /** What the client still waits for; null: it has done its last checks. */
+  /** Says what the client still waits for; null: it has done its last checks. */
   waitsFor: string | null = 'a reply'
   protected readonly context: RedisContext
   protected readonly rng: Rng

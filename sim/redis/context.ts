@@ -13,7 +13,7 @@ export interface Commit {
   readonly seq: number
 }
 
-/** What the Redis clients of a run share: their keys, and the truth that their replies are compared with. */
+/** The Redis clients of a run share this: their keys, and the truth that their replies are compared with. */
 export class RedisContext {
   readonly cluster: SimCluster
   readonly model: RedisModel

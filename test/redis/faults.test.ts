@@ -1,4 +1,4 @@
-/** What a command or a script throws ends its request and nothing else, unless the store has thrown it. */
+/** An exception of a command or script ends its request and nothing else, unless it comes from the store. */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProcedureState } from '../../chain/procedures.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'

@@ -16,7 +16,7 @@ export interface RedisPorts extends EventLoop {
   processFacts(): ProcessFacts
 }
 
-/** What INFO shows of the process. */
+/** The facts about the process that INFO shows. */
 export interface ProcessFacts {
   readonly pid: number
   readonly os: string

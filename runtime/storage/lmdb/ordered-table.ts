@@ -27,7 +27,7 @@ export interface Row {
 interface Level {
   /** The segments before these rows. */
   readonly before: string
-  /** What the rows in `tails` begin with; empty for the table's own database. */
+  /** The prefix of the rows in `tails`; empty for the table's own database. */
   readonly branch: string
 }
 

@@ -8,7 +8,7 @@ export type DatabaseName = (typeof DATABASES)[number]
 export interface Marker {
   readonly database: DatabaseName
   readonly row: PhysicalKey
-  /** What their rows in `tails` begin with. */
+  /** The prefix of their rows in `tails`. */
   readonly branch: string
 }
 

@@ -10,7 +10,7 @@ const NO_INTEGERS = ['', 'x', '1.5', '+1', '01', '-0', ' 1', '1e3', '0x10']
 const FLOATS = ['0.5', '-1.5', '1e3', '1e17', '1e308', '1e400', '1e-400', '5e-324', 'inf', '-inf', 'nan']
 const POSITIVE = EDGES.filter((edge) => !edge.startsWith('-'))
 
-/** What a capital letter in a form stands for. One of the lists is drawn, and then one of its words. */
+/** The meaning of a capital letter in a form. One of the lists is drawn, and then one of its words. */
 const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   /** A member, a field or a value. */
   M: [['a', 'b', 'c', 'd', 'aa', '', '1', '7', '\xff\x00', 'x'.repeat(70)]],

@@ -8,7 +8,7 @@ const EDGES = ['31', '32', '53', '63', '64'].flatMap((bits) =>
 )
 const OTHERS = ['1700000000123', '"1700000000123"', '(2^31 - 0.5)', '1e100', '(1/0)', '(-1/0)', 'nil', '"x"']
 
-/** What `$X` in an expression stands for. One of the lists is drawn, and then one of its words. */
+/** The meaning of `$X` in an expression. One of the lists is drawn, and then one of its words. */
 const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   N: [SMALL, EDGES, EDGES, OTHERS],
   /** A count of things to make. Its lowest 32 bits are a small number, so no script needs much. */

@@ -55,7 +55,7 @@ function converting(
     const count = indexes.length === 0 ? api.lua_gettop(thread) : indexes.length
     for (let i = 0; i < count; i++) {
       const index = indexes[i] ?? i + 1
-      // What is no number counts as 0 here, so it stays as it is for the function to refuse.
+      // Any other value counts as 0 here, so it stays as it is for the function to refuse.
       const number = api.lua_tonumber(thread, index)
       if (Math.abs(number) < POSITION_MAX) continue
       api.lua_pushnumber(thread, convert(truncated(number)))

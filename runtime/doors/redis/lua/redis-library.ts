@@ -196,7 +196,7 @@ export class RedisLibrary {
   #sha1(thread: number): number {
     const lua = this.#lua
     if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
-    // What is no string counts as the empty one.
+    // Any other value counts as the empty string.
     const at = lua.string(thread, 1)
     lua.checkSize(lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
