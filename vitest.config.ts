@@ -35,8 +35,10 @@ const LONGER = [
   'test/mutants/**',
   'test/apps/**',
   'test/deploy/**',
+  'test/regressions/**',
   ...[
     'explore/reduced',
+    'simulator/seeds-2',
     'page/screens',
     'page-ui/ways-through',
     'compare/peers-failures',

@@ -1,4 +1,4 @@
-/** Random clusters under random faults. There are two files, so that they run on several cores. */
+/** Random clusters under random faults. `npm test` runs ten seeds, and `test:long` ten more. */
 import { seedsAreWell } from './seeds.ts'
 
 seedsAreWell(1, 10)
