@@ -332,6 +332,10 @@ describe('a torn tail', () => {
 })
 
 describe('zeros behind the records', () => {
+  /** The zeros are written in the background, so a flush does not wait for them. */
+  const untilReserved = (number: number) =>
+    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(110_000)
+
   /** The file of a log that was not closed, as a kill leaves it. */
   async function unclosed(...writes: (readonly Uint8Array[])[]) {
     const { wal } = start()
@@ -339,6 +343,7 @@ describe('zeros behind the records', () => {
       for (const payload of payloads) wal.append(7, payload)
       await wal.flush()
     }
+    await untilReserved(1)
     const whole = fs.readFileSync(segment(1))
     await wal.close()
     return { whole, closedBytes: fs.statSync(segment(1)).size }
@@ -360,7 +365,7 @@ describe('zeros behind the records', () => {
     }
     const first = fs.readFileSync(segment(1))
     expect(first.length).toBeLessThan(1300)
-    expect(fs.statSync(segment(2)).size).toBeGreaterThan(100_000)
+    await untilReserved(2)
     fs.writeFileSync(segment(1), Buffer.concat([first, Buffer.alloc(1)]))
     expect(() => start()).toThrow('another segment follows')
   })
