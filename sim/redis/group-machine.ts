@@ -66,10 +66,11 @@ export class GroupMachine implements Machine {
     const seen = outcome === 'open' ? null : comparable(commands, operation.replies)
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
-      for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? [])) {
-        const { replies, writes } = this.#model.run(operation, keysOf(content), index + 1)
-        if (seen === null || seen === comparable(commands, replies)) next.push(changed(content, writes))
-      }
+      for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
+        for (const variant of variantsOf(operation)) {
+          const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
+          if (seen === null || seen === comparable(commands, replies)) next.push(changed(content, writes))
+        }
     return next.length === 0 ? IMPOSSIBLE : this.#numberOf(next)
   }
 
@@ -111,6 +112,23 @@ export class GroupMachine implements Machine {
   describe(state: number): string {
     return (this.#states[state] ?? []).map(textOf).join(' or ')
   }
+}
+
+/**
+ * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
+ * while the other commands take effect. Without a reply, nobody knows which of them failed.
+ */
+function variantsOf(operation: RedisOperation): RedisOperation[] {
+  let variants = [operation]
+  if (operation.outcome !== 'open' || operation.commands.length === 1) return variants
+  for (const script of operation.commands.filter(({ words }) => words[0] === 'evalsha')) {
+    const without = variants.map((each) => ({
+      ...each,
+      commands: each.commands.filter((one) => one !== script),
+    }))
+    variants = [...variants, ...without.filter(({ commands }) => commands.length > 0)]
+  }
+  return variants
 }
 
 const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))

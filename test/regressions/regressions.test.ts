@@ -112,6 +112,11 @@ const REGRESSIONS: readonly Regression[] = [
     found: 'a cached reply was never invalidated, because another command had read the changed key',
     cured: 'runtime/doors/redis/tracking.ts; test/redis/late-changes.test.ts',
   },
+  {
+    run: { seed: 3_200_100_058, redis: true },
+    found: 'the model ran every EVALSHA of a transaction that got no reply, although NOSCRIPT is possible',
+    cured: 'sim/redis/group-machine.ts (variantsOf)',
+  },
 ]
 
 describe('what once failed', () => {
