@@ -117,6 +117,11 @@ const REGRESSIONS: readonly Regression[] = [
     found: 'the model ran every EVALSHA of a transaction that got no reply, although NOSCRIPT is possible',
     cured: 'sim/redis/group-machine.ts (variantsOf)',
   },
+  {
+    run: { seed: 3_200_200_007, redis: true },
+    found: 'RANDOMKEY failed with the error of a scan when slots left its server, instead of TRYAGAIN',
+    cured: 'runtime/doors/redis/commands/scanning.ts (randomKey)',
+  },
 ]
 
 describe('what once failed', () => {

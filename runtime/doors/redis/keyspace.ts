@@ -50,13 +50,15 @@ export function shownRoutes(session: Pick<RedisSession, 'door' | 'follows'>): re
 export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
   session.door.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
 
+export const SLOTS_LEFT = 'ERR some slots have left this server during the scan; begin it again'
+
 /** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
 function chainsOf({ store, proxies }: DoorServices, slots: readonly SlotRange[]): ChainConfig[] {
   const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
   if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
     return owners
-  throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
+  throw new ReplyError(SLOTS_LEFT)
 }
 
 const readPage = ({ store }: DoorServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>

@@ -1,4 +1,5 @@
 /** Commands on all keys that a connection finds at its port (keyspace.ts). */
+
 import type { Scanned } from '../../../../client/scan.ts'
 import { sleep } from '../../../../client/sleep.ts'
 import { rootOf } from '../../../../protocol/collections.ts'
@@ -14,6 +15,7 @@ import {
   databaseKeys,
   MOVE_PATIENCE_MS,
   PAGE_KEYS,
+  SLOTS_LEFT,
   shownRoutes,
   shownSlots,
   storedKeys,
@@ -165,7 +167,13 @@ const sayPage =
 
 /** Picks a random key among the first ones. */
 async function randomKey(session: RedisSession): Promise<Answer> {
-  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS)
+  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS).catch(
+    (error: unknown) => {
+      // This client has begun no scan, so the same command may succeed.
+      const isMoved = error instanceof ReplyError && error.message === SLOTS_LEFT
+      throw isMoved ? new ReplyError('TRYAGAIN some slots have just left this server') : error
+    },
+  )
   const picked = first[Math.floor(session.door.ports.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
