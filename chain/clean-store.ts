@@ -71,7 +71,7 @@ export interface StoreMeta {
 /**
  * The committed state of one chain at one replica. This port is synchronous, so that the core stays pure.
  * Reads see writes at once; the disk gets them in the background, in order (see
- * `runtime/storage/lmdb-store.ts`). An implementation on LMDB and one in memory pass the same tests.
+ * `server/storage/lmdb-store.ts`). An implementation on LMDB and one in memory pass the same tests.
  */
 export interface CleanStore {
   get(key: Key): Versioned | null

@@ -5,8 +5,8 @@ import type { ServerStatus } from '../client/index.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import { type ClusterOptions, membersWanted, newestOptions } from '../protocol/cluster.ts'
 import type { Address } from '../protocol/transport.ts'
-import type { DataServerStatus } from '../runtime/server/data-server.ts'
-import { unreadyReason } from '../runtime/server/readiness.ts'
+import type { DataServerStatus } from '../server/data-server.ts'
+import { unreadyReason } from '../server/readiness.ts'
 import { table } from './output.ts'
 
 /** The part of a server's status that is shown. `--json` prints all of it. */

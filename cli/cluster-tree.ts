@@ -2,6 +2,7 @@
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import type { ChainNote, Orders, SlotOrder } from '../coordinator/manager/view.ts'
+import { type ChainZnode, readChain } from '../coordinator/manager-process/chain-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { type ClusterOptions, membersWanted, type ServerRegistration } from '../protocol/cluster.ts'
 import { asChainId } from '../protocol/ids.ts'
@@ -15,7 +16,6 @@ import {
   slotOrderFromJson,
   slotOrderPath,
 } from '../runtime/cluster-znodes.ts'
-import { type ChainZnode, readChain } from '../runtime/manager/chain-znode.ts'
 import { byNumber, membersText } from './cluster-status.ts'
 import { unlessAbsent } from './znodes.ts'
 

@@ -1,6 +1,7 @@
 /** The members of the coordinator ensemble, as commands read and show them. */
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
+import type { EnsembleMember } from '../coordinator/process/options.ts'
 import {
   configOf,
   type EnsembleConfig,
@@ -9,7 +10,6 @@ import {
   textOfRow,
 } from '../coordinator/znodes/ensemble-rows.ts'
 import { hostText, plainHost } from '../protocol/address.ts'
-import type { EnsembleMember } from '../runtime/coordinator/options.ts'
 import { UsageError } from './arguments.ts'
 import { ensembleOptions } from './ensemble.ts'
 import { parseAddress, splitList } from './options.ts'

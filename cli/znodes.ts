@@ -4,10 +4,10 @@ import type { MultiStep } from '../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../protocol/zookeeper/records.ts'
-import { jsonBytes } from '../runtime/json-records.ts'
 import { toWhole, UsageError } from './arguments.ts'
 import { ensembleOptions } from './ensemble.ts'
 import { flag, required } from './option-kinds.ts'
+import { jsonBytes } from './records/json-records.ts'
 import { jsonOption } from './store.ts'
 
 export const authOption = {

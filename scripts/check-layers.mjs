@@ -7,34 +7,49 @@ import { impureWords } from './purity.mjs'
 import { filesBelow, readArguments, readSource, report } from './source-files.mjs'
 import { importsOf, syntaxOf } from './syntax.mjs'
 
-const CORE_FOLDERS = ['protocol', 'chain', 'coordinator']
-const DEPLOYED_FOLDERS = [...CORE_FOLDERS, 'transport', 'client', 'runtime']
+/** The folders of `coordinator/` that make a process of its cores. They are a layer of their own. */
+const COORDINATOR_PROCESS = ['coordinator/process', 'coordinator/manager-process', 'coordinator/zookeeper']
 
-/** Which folders a folder may import from, besides itself. */
+const CORE_LAYERS = ['protocol', 'chain', 'coordinator']
+const SHARED_LAYERS = [...CORE_LAYERS, 'transport', 'client', 'runtime']
+const DEPLOYED_LAYERS = [...SHARED_LAYERS, 'coordinator/process', 'server', 'redis']
+
+/** Which layers a layer may import from, besides itself. */
 const MAY_IMPORT = {
   protocol: [],
   chain: ['protocol'],
   coordinator: ['protocol'],
   transport: ['protocol'],
   client: ['protocol', 'transport'],
-  runtime: [...CORE_FOLDERS, 'transport', 'client'],
-  replication: [...CORE_FOLDERS, 'transport', 'runtime'],
-  sim: [...DEPLOYED_FOLDERS, 'replication'],
-  compare: [...DEPLOYED_FOLDERS, 'sim'],
-  learn: [...DEPLOYED_FOLDERS, 'sim'],
-  cli: [...DEPLOYED_FOLDERS, 'replication', 'sim', 'compare', 'learn'],
+  runtime: ['protocol', 'coordinator', 'transport', 'client'],
+  'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime'],
+  server: [...SHARED_LAYERS, 'redis'],
+  redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],
+  replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
+  sim: [...DEPLOYED_LAYERS, 'replication'],
+  compare: [...DEPLOYED_LAYERS, 'sim'],
+  learn: [...DEPLOYED_LAYERS, 'sim'],
+  cli: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'learn'],
   scripts: [],
 }
 
 /** Why an edge is forbidden, if the general rule does not explain it. */
 const WHY = {
   'runtime sim': 'what is deployed must not depend on what tests it',
-  'chain coordinator': 'the two planes meet only in the runtime',
-  'coordinator chain': 'the two planes meet only in the runtime',
+  'chain coordinator': 'the two planes meet only in the server',
+  'coordinator chain': 'the two planes meet only in the server',
 }
 
 /** Folders of pure code. Whatever they import at run time must be pure, too. */
-const CORES = ['protocol', 'chain', 'coordinator', 'client/core', 'sim/checker']
+const CORES = [
+  'protocol',
+  'chain',
+  'coordinator/raft',
+  'coordinator/znodes',
+  'coordinator/manager',
+  'client/core',
+  'sim/checker',
+]
 
 /**
  * Folders of code that also runs in virtual time. Promises are allowed; clocks, random numbers, timers and
@@ -72,8 +87,8 @@ const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
 
 /** The only files of that code that use Node. None takes a clock, a socket or random numbers from it. */
 const USES_NODE = {
-  'runtime/doors/redis/sha1.ts': ['node:crypto'],
-  'runtime/doors/redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
+  'redis/sha1.ts': ['node:crypto'],
+  'redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
   'sim/redis/settle-promises.ts': ['process'],
 }
 
@@ -167,12 +182,16 @@ function checkFunctions({ path, syntax: { visit, lineOf } }) {
 
 function checkEdge({ path, folder }, { specifier, target, line }) {
   if (folder === 'test' || target === null) return
-  const to = target.split('/')[0]
-  if (to === folder || MAY_IMPORT[folder]?.includes(to)) return
-  const allowed = MAY_IMPORT[folder] ?? []
-  const general = `${folder}/ may import only ${['itself', ...allowed.map((name) => `${name}/`)].join(', ')}`
-  const why = WHY[`${folder} ${to}`]
+  const [from, to] = [layerOf(path), layerOf(target)]
+  const allowed = MAY_IMPORT[from] ?? []
+  if (to === from || allowed.includes(to)) return
+  const general = `${from}/ may import only ${['itself', ...allowed.map((name) => `${name}/`)].join(', ')}`
+  const why = WHY[`${from} ${to}`]
   offend(path, line, `imports '${specifier}', but ${general}${why ? `: ${why}` : ''}`)
+}
+
+function layerOf(path) {
+  return homeOf(path, COORDINATOR_PROCESS) === null ? path.split('/')[0] : 'coordinator/process'
 }
 
 /**

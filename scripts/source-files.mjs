@@ -4,8 +4,19 @@ import { parseArgs } from 'node:util'
 
 /** Folders that hold code, in the order of the picture in docs/ARCHITECTURE.md. */
 export const SOURCE_FOLDERS = [
-  ...['protocol', 'chain', 'coordinator', 'transport', 'client', 'runtime'],
-  ...['replication', 'sim', 'compare', 'learn', 'cli'],
+  'protocol',
+  'chain',
+  'coordinator',
+  'transport',
+  'client',
+  'runtime',
+  'server',
+  'redis',
+  'replication',
+  'sim',
+  'compare',
+  'learn',
+  'cli',
 ]
 
 /** Folders without source files of ours. Those that start with a dot are skipped as well. */

@@ -1,6 +1,8 @@
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import type { DrainOrder } from '../coordinator/manager/view.ts'
+import { orderChains } from '../coordinator/manager-process/chain-orders.ts'
+import { changeCluster } from '../coordinator/manager-process/cluster-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { asChainId } from '../protocol/ids.ts'
 import type { SlotRange } from '../protocol/slots.ts'
@@ -13,8 +15,6 @@ import {
   slotOrderPath,
   slotOrderToJson,
 } from '../runtime/cluster-znodes.ts'
-import { orderChains } from '../runtime/manager/chain-orders.ts'
-import { changeCluster } from '../runtime/manager/cluster-znode.ts'
 import { recoverTree } from './control/recover-tree.ts'
 import { simSession } from './control/sim-session.ts'
 import type { Network } from './kernel/network.ts'

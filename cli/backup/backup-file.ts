@@ -16,7 +16,7 @@ import {
   MAGIC,
   readBlocks,
   type SavedZnode,
-} from '../../runtime/backup/format.ts'
+} from '../../server/backup/format.ts'
 
 /** Returns the path itself, or a new name if the path is a directory. */
 export function targetOf(path: string, now: Date): string {

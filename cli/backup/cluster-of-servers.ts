@@ -1,7 +1,7 @@
 import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains } from '../../coordinator/manager/recovery.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { testimonyOf } from '../../runtime/server/testimony.ts'
+import { testimonyOf } from '../../server/testimony.ts'
 import { hearServers } from '../recover/from-servers.ts'
 import type { StoreArguments } from '../store.ts'
 import type { BackedUp } from './take-backup.ts'

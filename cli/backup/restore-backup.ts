@@ -1,6 +1,6 @@
 import type { Client } from '../../client/index.ts'
 import { isReserved } from '../../protocol/collections.ts'
-import { decodeItems } from '../../runtime/backup/format.ts'
+import { decodeItems } from '../../server/backup/format.ts'
 import { Importer, storeOver } from '../records/importer.ts'
 import type { Progress } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'

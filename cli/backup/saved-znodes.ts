@@ -2,8 +2,8 @@
 
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { ITEMS_BYTES, type SavedZnode } from '../../runtime/backup/format.ts'
 import { isInTree, PATHS, TREE } from '../../runtime/cluster-znodes.ts'
+import { ITEMS_BYTES, type SavedZnode } from '../../server/backup/format.ts'
 import { childPath, createsOf, descendants, isHidden, skipNumbers } from '../znodes.ts'
 
 /** Number of znodes that are read at a time. */

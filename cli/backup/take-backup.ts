@@ -13,7 +13,7 @@ import {
   encodeJson,
   jsonOf,
   readBlocks,
-} from '../../runtime/backup/format.ts'
+} from '../../server/backup/format.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import type { ClusterTree } from '../cluster-tree.ts'

@@ -1,12 +1,12 @@
 import { READ_POLICIES } from '../../client/core/events.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { jsonBytes } from '../../runtime/json-records.ts'
 import { toConsistency, UsageError } from '../arguments.ts'
 import { quoted, showLine, showText } from '../bytes.ts'
 import { command } from '../command.ts'
 import { flag, several, textOr } from '../option-kinds.ts'
 import { fail, Lines } from '../output.ts'
+import { jsonBytes } from '../records/json-records.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 
 /** The number of keys that fit into one command, however long they are. */

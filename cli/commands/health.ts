@@ -1,5 +1,5 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
-import type { LiveHealth } from '../../runtime/live/snapshot.ts'
+import type { LiveHealth } from '../../learn/live/snapshot.ts'
 import { MIB, reportOf } from '../cluster-status.ts'
 import { command } from '../command.ts'
 import { lookAtAll } from '../health/look.ts'

@@ -1,6 +1,6 @@
 import type { Client } from '../../client/index.ts'
-import { DATABASES } from '../../runtime/doors/redis/databases.ts'
-import { HEADER_BYTES, isRdb } from '../../runtime/doors/redis/rdb/items.ts'
+import { DATABASES } from '../../redis/databases.ts'
+import { HEADER_BYTES, isRdb } from '../../redis/rdb/items.ts'
 import { toWhole, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
 import { checkRdb, importRdb } from '../move/from-rdb.ts'

@@ -1,5 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
-import type { ClientAddresses } from '../../runtime/live/watch-cluster.ts'
+import type { ClientAddresses } from '../../learn/live/watch-cluster.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
 import { authorizationOf, credentialsOptions } from '../credentials.ts'

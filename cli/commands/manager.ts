@@ -37,7 +37,7 @@ export const managerCommand = command({
   handler: async (args) => {
     await refuseOpenBind(args, args['http-host'], '--http-host')
     return runUntilSignal(args['log-level'], async (logger) =>
-      (await import('../../runtime/manager/manager-process.ts')).startManagerProcess({
+      (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
         coordinator: splitList(args.coordinator),
         name: args.name,
         secret: secretOf(args),

@@ -39,7 +39,7 @@ export const natsGatewayCommand = command({
     const rights = rightsOfAskers(args)
     return runUntilSignal(args['log-level'], async (logger) => {
       const client = await connectStore(args)
-      const { openNatsGateway } = await import('../../runtime/doors/nats/gateway.ts')
+      const { openNatsGateway } = await import('../nats-gateway/gateway.ts')
       const { cluster, feed } = args
       const gateway = await openNatsGateway({
         client,
@@ -49,7 +49,7 @@ export const natsGatewayCommand = command({
         version: packageVersion(),
         logger,
       })
-      const { openGatewayHttp } = await import('../../runtime/doors/nats/gateway-http.ts')
+      const { openGatewayHttp } = await import('../nats-gateway/gateway-http.ts')
       const http = await openGatewayHttp(gateway, { host: args['http-host'], port: args['http-port'] })
       logger.warn({}, `whoever may publish on catenary.${cluster}.kv.> at the broker may ${rights}`)
       logger.info({ subjects: gateway.subjects, feed, http: http.port }, 'the gateway is up')

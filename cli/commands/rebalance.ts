@@ -1,7 +1,7 @@
 import { allMoves } from '../../coordinator/manager/balance.ts'
+import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
 import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
-import { changeCluster } from '../../runtime/manager/cluster-znode.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
 import { ensembleOptions, withEnsemble } from '../ensemble.ts'

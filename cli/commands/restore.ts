@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
-import { jsonOf, type SavedZnode } from '../../runtime/backup/format.ts'
+import { jsonOf, type SavedZnode } from '../../server/backup/format.ts'
 import { toWhole } from '../arguments.ts'
 import { keysIn, readBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'

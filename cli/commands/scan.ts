@@ -1,11 +1,11 @@
 import type { ScanItem, ScanOptions } from '../../client/index.ts'
-import { jsonBytes } from '../../runtime/json-records.ts'
 import { toConsistency, toWhole } from '../arguments.ts'
 import { showLine } from '../bytes.ts'
 import { command } from '../command.ts'
 import { flag, text } from '../option-kinds.ts'
 import { prefixOption } from '../options.ts'
 import { Lines } from '../output.ts'
+import { jsonBytes } from '../records/json-records.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 import { itemJson, readOptions } from './get.ts'
 

@@ -57,7 +57,7 @@ export const serverCommand = command({
       refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseOpenBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) =>
-      (await import('../../runtime/server/server-process.ts')).startServerProcess({
+      (await import('../../server/server-process.ts')).startServerProcess({
         id: args.id,
         dataPath: args.data,
         host: args.host,

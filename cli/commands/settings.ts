@@ -1,5 +1,5 @@
+import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
 import { type ClusterOptions, DURABILITIES, hasFixedMembers } from '../../protocol/cluster.ts'
-import { changeCluster } from '../../runtime/manager/cluster-znode.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
 import { ensembleOptions, withEnsemble } from '../ensemble.ts'

@@ -1,10 +1,10 @@
 import type { Change } from '../../client/index.ts'
-import { changeJson, isNewExpiry } from '../../runtime/json-records.ts'
 import { toWhole, UsageError } from '../arguments.ts'
 import { showLine } from '../bytes.ts'
 import { command } from '../command.ts'
 import { flag, text, textOr } from '../option-kinds.ts'
 import { interrupted, Lines, note } from '../output.ts'
+import { changeJson, isNewExpiry } from '../records/json-records.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 
 export const watchCommand = command({

@@ -6,7 +6,7 @@ import { elasticSection, withElasticSection } from '../../compare/elastic/sectio
 import { describeMachine } from '../../compare/machine.ts'
 import { missingUnless, versionText } from '../../compare/systems/installed.ts'
 import { redisVersion } from '../../compare/systems/redis.ts'
-import { loadIoredis } from '../../runtime/processes/optional-package.ts'
+import { loadIoredis } from '../../sim/local-cluster/optional-package.ts'
 import { interrupted, note, say } from '../output.ts'
 
 /** Prints the tables, and writes them into COMPARISON.md in `out`. The rest of that page stays as it is. */

@@ -1,6 +1,6 @@
 /** The faults of the demo, and what each costs. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import type { Load, Stretch } from './load.ts'
 
 export interface FaultReport {

@@ -1,7 +1,7 @@
 /** The demo's cluster grows under load: by a replica, and then by a chain. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
-import { LocalOperator } from '../../runtime/processes/local-operator.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
 import type { Load, Stretch } from './load.ts'
 
 export interface GrowthReport {

@@ -1,6 +1,6 @@
 /** The demo's page: its processes, live, with buttons that kill them. */
 import { type Lab, type LabOptions, openLab } from '../../learn/page/serve/open-lab.ts'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { healthPage } from '../commands/health.ts'
 import { clusterOption } from '../options.ts'
 

@@ -1,6 +1,6 @@
 /** The demo's final report. */
 
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
 import { msText, table } from '../output.ts'
 import type { FaultReport } from './faults.ts'

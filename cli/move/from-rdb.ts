@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import { RdbError } from '../../runtime/doors/redis/rdb/rdb-error.ts'
+import { RdbError } from '../../redis/rdb/rdb-error.ts'
 import { exitAfter, interrupted, note } from '../output.ts'
 import { Importer, storeOver } from '../records/importer.ts'
 import { Progress } from '../records/progress.ts'

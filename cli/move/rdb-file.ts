@@ -2,9 +2,9 @@
 import { fstatSync, mkdtempSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Crc64 } from '../../runtime/doors/redis/rdb/crc64.ts'
-import type { RdbSource } from '../../runtime/doors/redis/rdb/items.ts'
-import { RdbError } from '../../runtime/doors/redis/rdb/rdb-error.ts'
+import { Crc64 } from '../../redis/rdb/crc64.ts'
+import type { RdbSource } from '../../redis/rdb/items.ts'
+import { RdbError } from '../../redis/rdb/rdb-error.ts'
 
 const CHUNK_BYTES = 256 * 1024
 

@@ -9,9 +9,9 @@ import {
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { areaOf, DATABASES, inDatabase } from '../../runtime/doors/redis/databases.ts'
-import type { RdbKey } from '../../runtime/doors/redis/rdb/items.ts'
-import { FIELDS_EXPIRE, type RdbMember } from '../../runtime/doors/redis/rdb/value-reader.ts'
+import { areaOf, DATABASES, inDatabase } from '../../redis/databases.ts'
+import type { RdbKey } from '../../redis/rdb/items.ts'
+import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
 /** Bytes that the key of each part has beside the key of its collection, up to and with its letter. */
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1

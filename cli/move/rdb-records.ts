@@ -2,8 +2,8 @@
  * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
  * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
  */
-import { itemsOfRdb, type RdbKey } from '../../runtime/doors/redis/rdb/items.ts'
-import type { RdbMember } from '../../runtime/doors/redis/rdb/value-reader.ts'
+import { itemsOfRdb, type RdbKey } from '../../redis/rdb/items.ts'
+import type { RdbMember } from '../../redis/rdb/value-reader.ts'
 import { quoted } from '../bytes.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord } from '../records/record.ts'

@@ -8,7 +8,7 @@
 import { isUtf8 } from 'node:buffer'
 import { COLLECTIONS, type CollectionType } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { fromBase64, jsonBytes } from '../../runtime/json-records.ts'
+import { fromBase64, jsonBytes } from './json-records.ts'
 
 interface KeyRecord {
   readonly key: Buffer

@@ -1,5 +1,6 @@
 /** Updates the tree of the one coordinator that is left with what the data servers know. */
 
+import type { StoppedTree } from '../../coordinator/process/new-ensemble.ts'
 import { addressText } from '../../protocol/address.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import {
@@ -11,7 +12,6 @@ import {
   serverPath,
   syncedPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { StoppedTree } from '../../runtime/coordinator/new-ensemble.ts'
 import { splitList } from '../options.ts'
 import { hearUnled, newestOf, type RecoverArguments } from './from-servers.ts'
 

@@ -1,6 +1,6 @@
 /** Client libraries as applications use them: with their default options. */
 import { connect } from '../../client/index.ts'
-import { loadPackage } from '../../runtime/processes/optional-package.ts'
+import { loadPackage } from '../../sim/local-cluster/optional-package.ts'
 
 export interface Witness {
   /** Adds the mark to what the key holds, or writes it where the store cannot add. */

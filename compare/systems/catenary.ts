@@ -2,7 +2,7 @@
 
 import type { Durability, Replication } from '../../protocol/cluster.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { type LocalCluster, startLocalCluster } from '../../runtime/processes/local-cluster.ts'
+import { type LocalCluster, startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import type { TargetSpec } from '../load/target.ts'
 import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts'

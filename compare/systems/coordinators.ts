@@ -1,6 +1,6 @@
 /** Our own coordinators beside Apache ZooKeeper: the same protocol, client and load. */
 import { packageVersion } from '../../runtime/package-version.ts'
-import { layOutCluster } from '../../runtime/processes/local-cluster.ts'
+import { layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
 import type { RunningSystem, System } from '../system.ts'
 import { builtFile, missingUnlessBuilt } from './own-program.ts'
 import { untilServing, zookeeperVariants } from './zookeeper.ts'

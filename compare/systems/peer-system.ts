@@ -1,7 +1,7 @@
 /** A store of another project as a system of the comparison, from the few things that set it apart. */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts } from '../../runtime/processes/free-ports.ts'
+import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 import type { SystemRecord } from '../results.ts'
 import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts'
 import { PeerGroup } from './process-group.ts'

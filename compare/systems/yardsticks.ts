@@ -2,7 +2,7 @@
  * Yardsticks: processes that do the work of a store without any protocol, recovery or exactly-once. What is
  * left of their rate is what the protocol leaves.
  */
-import { NODE_ARGS } from '../../runtime/processes/node-args.ts'
+import { NODE_ARGS } from '../../runtime/node-args.ts'
 import type { System } from '../system.ts'
 import type { BareShape } from '../yardsticks/bare-server.ts'
 import { dialBare } from '../yardsticks/bare-socket.ts'

@@ -1,4 +1,4 @@
-import type { Scheduler, WorkQueue } from '../../runtime/server/scheduler.ts'
+import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /**
  * Applies committed commands in their order. Every member runs the procedures of clients, and one message of

@@ -1,8 +1,8 @@
 /** Stores Raft's records in the data server's log. Each is an `other` record, numbered from 1. */
 import type { LogRecord } from '../../chain/events.ts'
+import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
 import { asEpoch, asSeq } from '../../protocol/ids.ts'
-import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
-import type { RecordLog } from '../../runtime/coordinator/raft-storage.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 
 /**

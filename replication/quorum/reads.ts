@@ -16,7 +16,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure, ReadCommand, ReadOptions, ReadResult, Versioned } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { DeferredStore } from '../../runtime/storage/deferred-store.ts'
+import type { DeferredStore } from '../../server/storage/deferred-store.ts'
 import { ReadRounds, type WaitingRead } from './read-rounds.ts'
 
 /** The part of the member that reads need. */

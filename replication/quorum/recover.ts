@@ -1,10 +1,10 @@
 /** Reads what a member of a quorum has on its disk. */
 import type { LogRecord } from '../../chain/events.ts'
+import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import { RaftStorage, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asTerm } from '../../coordinator/raft/ids.ts'
-import { RECORD_TYPES } from '../../runtime/coordinator/raft-records.ts'
-import { RaftStorage, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
-import type { HostedReplica } from '../../runtime/server/replica-host.ts'
+import type { HostedReplica } from '../../server/replica-host.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import { metaOf } from './store-snapshot.ts'
 

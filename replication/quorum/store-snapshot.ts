@@ -3,13 +3,13 @@
  * which is enough for a comparison, but not for a store of gigabytes.
  */
 import type { CleanStore } from '../../chain/clean-store.ts'
+import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
 import { joined } from '../../protocol/joined.ts'
-import type { SnapshotStore } from '../../runtime/coordinator/raft-host.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000

@@ -47,7 +47,7 @@ export const CHAIN_RULES = {
   'lease-from-the-reply': {
     rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
     source: {
-      file: 'runtime/server/membership.ts',
+      file: 'server/membership.ts',
       find: 'life.lease.renewed({ sentAtMs, ',
       replace: 'life.lease.renewed({ sentAtMs: this.#server.clock.nowMs(), ',
       noticed: { by: 1, within: 10 },
@@ -60,7 +60,7 @@ export const CHAIN_RULES = {
   'new-leader-keeps-no-clocks': {
     rule: 'a new leader of the coordinators gives every session its full time again',
     source: {
-      file: 'runtime/coordinator/session-keeper.ts',
+      file: 'coordinator/process/session-keeper.ts',
       find: '    this.#clock.restartAll(this.#sessions(), nowMs)\n  }\n\n  stopLeading',
       replace: '  }\n\n  stopLeading',
       noticed: { by: 2, within: 30 },
@@ -91,7 +91,7 @@ export const CHAIN_RULES = {
     rule: 'an entry is durable once it was synced, not once it was written',
     replica: { step: withAllDurable },
     source: {
-      file: 'runtime/server/chain-log.ts',
+      file: 'server/chain-log.ts',
       find: 'const walPosition = this.#wal.durablePosition',
       replace: 'const walPosition = this.#wal.lastPosition',
       noticed: { by: 1, within: 10 },
@@ -327,7 +327,7 @@ export const CHAIN_RULES = {
   'follows-any-cluster': {
     rule: 'a server takes part only in its own cluster',
     source: {
-      file: 'runtime/server/own-tree.ts',
+      file: 'server/own-tree.ts',
       find: 'options?.clusterId === clusterId && this.#isNewest(options)',
       replace: 'options !== null && this.#isNewest(options)',
       noticed: { by: 29, within: 60 },

@@ -41,7 +41,7 @@ export const DELEGATION_RULES = {
   'restart-forgets-delegations': {
     rule: 'a restarted server waits for the delegations of its earlier life before it registers',
     source: {
-      file: 'runtime/server/data-server.ts',
+      file: 'server/data-server.ts',
       find: 'ports.memory?.delegated === true',
       replace: 'ports.memory?.delegated === undefined',
       noticed: { by: 118, within: 400 },

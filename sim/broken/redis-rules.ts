@@ -1,7 +1,7 @@
 /** The rules of the Redis listener (REDIS, "Guarantees"), each with the edit that leaves it out. */
 import type { BrokenRule } from './rule.ts'
 
-const FOLDER = 'runtime/doors/redis'
+const FOLDER = 'redis'
 
 export const REDIS_RULES = {
   'scan-ignores-moves': {

@@ -1,9 +1,9 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains, withKnownChains } from '../../coordinator/manager/recovery.ts'
+import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { readOldTree, writeTree } from '../../runtime/manager/write-tree.ts'
-import { testimonyOf } from '../../runtime/server/testimony.ts'
+import { testimonyOf } from '../../server/testimony.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**

@@ -3,7 +3,7 @@ import {
   ManagerLoop,
   type ManagerOptions,
   type ManagerStatus,
-} from '../../runtime/manager/manager-loop.ts'
+} from '../../coordinator/manager-process/manager-loop.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
 import { simControlPorts } from './control-ports.ts'
 import { SimLife, type SimSite } from './session-platform.ts'

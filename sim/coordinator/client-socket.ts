@@ -1,5 +1,5 @@
-import type { ClientConnection, ClientSocket } from '../../runtime/doors/zookeeper/client-connection.ts'
-import type { ZookeeperDoor } from '../../runtime/doors/zookeeper/door.ts'
+import type { ClientConnection, ClientSocket } from '../../coordinator/zookeeper/client-connection.ts'
+import type { ZookeeperDoor } from '../../coordinator/zookeeper/service.ts'
 import type { Link, LinkEvents } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 

@@ -1,14 +1,15 @@
 /**
  * Collects what a turn has to say to each other member: one body each, as in
- * runtime/coordinator/peer-links.ts.
+ * coordinator/process/peer-links.ts.
  */
+
+import type { PeerPort } from '../../coordinator/process/member-ports.ts'
+import type { PeerBody, PeerMessage } from '../../coordinator/process/peer-messages.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
-import type { PeerPort } from '../../runtime/coordinator/member-ports.ts'
-import type { PeerBody, PeerMessage } from '../../runtime/coordinator/peer-messages.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
 /**
- * The real encoding of bodies (runtime/coordinator/peer-messages.ts), for tests that want bytes on the links.
+ * The real encoding of bodies (coordinator/process/peer-messages.ts), for tests that want bytes on the links.
  */
 export interface PeerCodec {
   encode(body: PeerBody): Uint8Array

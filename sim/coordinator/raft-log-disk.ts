@@ -1,8 +1,8 @@
 /** A member's write-ahead log on a simulated disk, under the real `RaftStorage`. */
 
+import { RaftStorage, type RecordLog, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { WriteId } from '../../coordinator/raft/ids.ts'
-import { RaftStorage, type RecordLog, type StoredRaft } from '../../runtime/coordinator/raft-storage.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { type SimDisk, SimLog } from '../kernel/disk.ts'
 

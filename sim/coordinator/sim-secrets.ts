@@ -1,4 +1,4 @@
-import type { Ensemble, Secrets } from '../../runtime/coordinator/ensemble.ts'
+import type { Ensemble, Secrets } from '../../coordinator/process/ensemble.ts'
 import type { Rng } from '../kernel/rng.ts'
 
 const PASSWORD_BYTES = 16

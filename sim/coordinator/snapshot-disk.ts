@@ -1,13 +1,13 @@
 /**
- * A member's snapshots on a simulated disk: like runtime/coordinator/snapshot-files.ts, but without files.
+ * A member's snapshots on a simulated disk: like coordinator/process/snapshot-files.ts, but without files.
  */
 
+import type { Recovered } from '../../coordinator/process/member-ports.ts'
+import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
 import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
 import { joined } from '../../protocol/joined.ts'
-import type { Recovered } from '../../runtime/coordinator/member-ports.ts'
-import type { SnapshotStore } from '../../runtime/coordinator/raft-host.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**

@@ -1,3 +1,5 @@
+import { decodeFounding } from '../../coordinator/process/ensemble.ts'
+import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { decodeMembership } from '../../coordinator/raft/membership.ts'
 import type { ApplyResult } from '../../coordinator/znodes/apply.ts'
@@ -9,8 +11,6 @@ import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.
 import type { ChainId } from '../../protocol/ids.ts'
 import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import { clusterOptionsFromJson, PATHS, registrationFromJson } from '../../runtime/cluster-znodes.ts'
-import { decodeFounding } from '../../runtime/coordinator/ensemble.ts'
-import { StateMachine } from '../../runtime/coordinator/state-machine.ts'
 import { must } from '../rules/violation.ts'
 import type { ClusterSight, CoordinatorSight } from './sight.ts'
 

@@ -5,7 +5,7 @@
 import { partIn, partsOf, rootOf } from '../../protocol/collections.ts'
 import type { Mutation, Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { momentOf } from '../../runtime/doors/redis/space.ts'
+import { momentOf } from '../../redis/space.ts'
 import { IMPOSSIBLE, type Machine, StepCache } from '../checker/machine.ts'
 import { comparable, MODEL_WALL_MS, type ModelKeys, type RedisModel } from './model.ts'
 import { keysIn, type RedisOperation } from './operation.ts'

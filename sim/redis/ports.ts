@@ -1,5 +1,5 @@
-import { countingTimer } from '../../runtime/doors/redis/lua/script-timer.ts'
-import type { RedisPorts } from '../../runtime/doors/redis/ports.ts'
+import { countingTimer } from '../../redis/lua/script-timer.ts'
+import type { RedisPorts } from '../../redis/ports.ts'
 import { SimLife, type SimSite } from '../control/session-platform.ts'
 
 const FACTS = {

@@ -1,6 +1,6 @@
 import type { Procedures } from '../../chain/procedures.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { DataServer } from '../../runtime/server/data-server.ts'
+import type { DataServer } from '../../server/data-server.ts'
 
 /**
  * Further parts of one life of a simulated data server: the Redis listener and its scripts. They are plugged

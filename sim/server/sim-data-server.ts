@@ -17,11 +17,11 @@ import {
   type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { DataServer } from '../../runtime/server/data-server.ts'
-import type { DataServerOptions } from '../../runtime/server/data-server-options.ts'
-import type { Carrier, DataServerPorts, StoredRecord } from '../../runtime/server/ports.ts'
-import type { HostedReplica, MakeHost } from '../../runtime/server/replica-host.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
+import { DataServer } from '../../server/data-server.ts'
+import type { DataServerOptions } from '../../server/data-server-options.ts'
+import type { Carrier, DataServerPorts, StoredRecord } from '../../server/ports.ts'
+import type { HostedReplica, MakeHost } from '../../server/replica-host.ts'
 import { simProcedures } from '../client/procedures.ts'
 import { traceLogger } from '../control/control-ports.ts'
 import { SimLife, type SimSite } from '../control/session-platform.ts'

@@ -1,8 +1,8 @@
 import type { Entry } from '../../protocol/entry.ts'
 import type { Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
-import type { StoreEvents } from '../../runtime/server/ports.ts'
-import type { DurableStore } from '../../runtime/storage/durable-store.ts'
+import type { StoreEvents } from '../../server/ports.ts'
+import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 import { ForgetfulStore, type StoreBatch, type StoreWrite } from './forgetful-store.ts'
 

@@ -1,6 +1,6 @@
 /** The lines that a data server adds to the trace. */
 import type { Batch } from '../../protocol/codec/batch.ts'
-import type { DataServer } from '../../runtime/server/data-server.ts'
+import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /** Gives each new or renewed lease of this life a line in the trace. */

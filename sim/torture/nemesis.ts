@@ -3,9 +3,9 @@
  * that end unexpectedly.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
-import type { LocalOperator } from '../../runtime/processes/local-operator.ts'
 import type { Rng } from '../kernel/rng.ts'
+import type { LocalCluster } from '../local-cluster/local-cluster.ts'
+import type { LocalOperator } from '../local-cluster/local-operator.ts'
 import {
   describeFault,
   type InflictedFault,

@@ -10,12 +10,12 @@ import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/clien
 import { NO_SEQ } from '../../protocol/ids.ts'
 import { rangesHave, slotOf } from '../../protocol/slots.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import type { HistoryRecorder } from '../client/history.ts'
 import type { KeyGroup, KeyGroups } from '../client/key-groups.ts'
 import { shownOf } from '../client/kv-operations.ts'
 import type { Rng } from '../kernel/rng.ts'
+import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 
 /** Longer than any pause: an answer that was due before the pause may come after it. */
 const PATIENCE_MS = 8000

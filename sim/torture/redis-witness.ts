@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'ioredis'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
-import { loadIoredis } from '../../runtime/processes/optional-package.ts'
+import type { LocalCluster } from '../local-cluster/local-cluster.ts'
+import { loadIoredis } from '../local-cluster/optional-package.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 
 const PATIENCE_MS = 3000

@@ -1,4 +1,4 @@
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
+import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 
 /**
  * Finds output of processes that reports a bug: a line of pino's level 60, or anything that is no log line at

@@ -13,8 +13,8 @@ import { fileURLToPath } from 'node:url'
 import type { Client } from '../../client/index.ts'
 import { mdTable } from '../../compare/report/markdown.ts'
 import { medianOf } from '../../compare/statistics.ts'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
-import type { LocalProcess } from '../../runtime/processes/local-process.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
 
 type Figures = Record<string, number>
 
@@ -87,8 +87,8 @@ async function durable(cluster: LocalCluster, client: Client): Promise<Figures> 
 async function measureBuild(folder: string): Promise<Figures> {
   const built = (path: string) => resolve(folder, 'dist', path)
   const { connect }: typeof import('../../client/index.ts') = await import(built('client/index.js'))
-  const { startLocalCluster }: typeof import('../../runtime/processes/local-cluster.ts') = await import(
-    built('runtime/processes/local-cluster.js')
+  const { startLocalCluster }: typeof import('../../sim/local-cluster/local-cluster.ts') = await import(
+    built('sim/local-cluster/local-cluster.js')
   )
   const figures: Figures = {}
   for (const durability of ['sync', 'memory'] as const) {

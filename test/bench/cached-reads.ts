@@ -11,7 +11,7 @@ import { type Client, connect } from '../../client/index.ts'
 import { microsText, rateText, timesText } from '../../compare/number-text.ts'
 import { medianOf } from '../../compare/statistics.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
-import { startLocalCluster } from '../../runtime/processes/local-cluster.ts'
+import { startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000

@@ -13,12 +13,12 @@ import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { pino } from 'pino'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { until } from '../../compare/until.ts'
+import { startCoordinator } from '../../coordinator/process/coordinator.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
 import { apply } from '../../coordinator/znodes/apply.ts'
 import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
 import { SnapshotWalk } from '../../coordinator/znodes/snapshot-walk.ts'
 import { newTree, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import { startCoordinator } from '../../runtime/coordinator/coordinator.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 
 const DATA = 'x'.repeat(100)

@@ -14,7 +14,7 @@ import { type Client, connect } from '../../client/index.ts'
 import { rateText } from '../../compare/number-text.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
 import { keyName } from '../../compare/workload/fnv-hash.ts'
-import { type LocalCluster, startLocalCluster } from '../../runtime/processes/local-cluster.ts'
+import { type LocalCluster, startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 
 const [count = '1000000', order = 'ordered', entry = builtFile('cli/main.js')] = process.argv.slice(2)
 const KEYS = Number(count)

@@ -8,9 +8,9 @@
 import type { ProcedureState } from '../../chain/procedures.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { Program } from '../../runtime/doors/redis/program.ts'
-import { commandOf } from '../../runtime/doors/redis/registry.ts'
-import { Args } from '../../runtime/doors/redis/request-reader.ts'
+import { Program } from '../../redis/program.ts'
+import { commandOf } from '../../redis/registry.ts'
+import { Args } from '../../redis/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 
 const PROGRAMS = 200_000

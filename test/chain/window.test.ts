@@ -27,8 +27,8 @@ import {
 } from '../../protocol/ids.ts'
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { Outgoing } from '../../runtime/server/outgoing.ts'
-import type { Carrier } from '../../runtime/server/ports.ts'
+import { Outgoing } from '../../server/outgoing.ts'
+import type { Carrier } from '../../server/ports.ts'
 
 const EMPTY: Position = { epoch: asEpoch(0), seq: asSeq(0) }
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]

@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { MemorySource } from '../../runtime/doors/redis/rdb/bytes.ts'
-import { Crc64 } from '../../runtime/doors/redis/rdb/crc64.ts'
-import { itemsOfRdb } from '../../runtime/doors/redis/rdb/items.ts'
-import { RdbError } from '../../runtime/doors/redis/rdb/rdb-error.ts'
+import { MemorySource } from '../../redis/rdb/bytes.ts'
+import { Crc64 } from '../../redis/rdb/crc64.ts'
+import { itemsOfRdb } from '../../redis/rdb/items.ts'
+import { RdbError } from '../../redis/rdb/rdb-error.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
+import { createCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { createCluster } from '../../runtime/manager/cluster-znode.ts'
-import { readOldTree, writeTree } from '../../runtime/manager/write-tree.ts'
-import { Ensemble } from '../runtime/coordinator/ensemble.ts'
+import { Ensemble } from '../coordinator-process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
 test('a manager that founds a cluster while the old one is being recovered does not keep it out', async () => {

@@ -1,9 +1,9 @@
 /** The limits of `catenary scale --chains`. No manager runs, so the orders are given and not carried out. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
 import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
-import { ensureFolders } from '../../runtime/manager/cluster-znode.ts'
-import { Ensemble } from '../runtime/coordinator/ensemble.ts'
+import { Ensemble } from '../coordinator-process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { catenary } from './run-catenary.ts'

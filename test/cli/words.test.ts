@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { toConsistency, toDuration, toWhole, UsageError } from '../../cli/arguments.ts'
 import { quoted, showLine, showText } from '../../cli/bytes.ts'
+import { jsonBytes } from '../../cli/records/json-records.ts'
 import { shield, unshield } from '../../cli/shield.ts'
 import { toPath } from '../../cli/znodes.ts'
-import { jsonBytes } from '../../runtime/json-records.ts'
 
 describe('what people write', () => {
   test('durations need a unit', () => {

@@ -7,7 +7,7 @@ import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
-import type { LocalClusterOptions } from '../../runtime/processes/local-cluster.ts'
+import type { LocalClusterOptions } from '../../sim/local-cluster/local-cluster.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ServerStatus } from '../../runtime/processes/local-cluster.ts'
+import type { ServerStatus } from '../../sim/local-cluster/local-cluster.ts'
 import {
   memberAt,
   ms,

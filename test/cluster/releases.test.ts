@@ -8,7 +8,7 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { type LocalCluster, layOutCluster } from '../../runtime/processes/local-cluster.ts'
+import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
 

@@ -7,7 +7,7 @@ import { lossCells } from '../../compare/losses/run-losses.ts'
 import { openSlowLinks } from '../../compare/losses/slow-links.ts'
 import { missingUnlessBuilt } from '../../compare/systems/own-program.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { freePorts } from '../../runtime/processes/free-ports.ts'
+import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 import { builtEntry } from '../support/cluster.ts'
 import { withCoordinators } from '../support/coordinators.ts'
 

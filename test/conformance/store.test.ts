@@ -7,9 +7,9 @@ import type { CleanStore, SessionRecord, StoredItem } from '../../chain/clean-st
 import { MemoryStore } from '../../chain/memory-store.ts'
 import type { Entry, Origin } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
-import { DeferredStore } from '../../runtime/storage/deferred-store.ts'
-import type { DurableStore } from '../../runtime/storage/durable-store.ts'
-import { openLmdbStore } from '../../runtime/storage/lmdb-store.ts'
+import { DeferredStore } from '../../server/storage/deferred-store.ts'
+import type { DurableStore } from '../../server/storage/durable-store.ts'
+import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
 import { StoreModel } from '../runtime/storage/store-model.ts'
 
 /** A store under test. `disturb` is what must change nothing: a batch in the background, a restart. */

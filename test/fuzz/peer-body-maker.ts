@@ -1,6 +1,7 @@
 /** Makes bodies for the port at which coordinators hear each other, from a sender that is none of them. */
+
+import { encodeBody, type PeerMessage, toWireArray } from '../../coordinator/process/peer-messages.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
-import { encodeBody, type PeerMessage, toWireArray } from '../../runtime/coordinator/peer-messages.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 

@@ -1,5 +1,5 @@
 /** Makes requests of a hostile client: right ones, changed ones, and bytes that never were a request. */
-import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
+import { COMMANDS } from '../../redis/registry.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, joined, type Requests } from './mutations.ts'
 

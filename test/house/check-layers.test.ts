@@ -47,7 +47,7 @@ describe('import edges', () => {
       'coordinator/a.ts': from('protocol'),
       'transport/a.ts': from('protocol'),
       'client/a.ts': from('protocol', 'transport'),
-      'runtime/a.ts': from('protocol', 'chain', 'coordinator', 'transport', 'client'),
+      'runtime/a.ts': from('protocol', 'coordinator', 'transport', 'client'),
       'replication/a.ts': from('protocol', 'chain', 'coordinator', 'runtime'),
       'sim/a.ts': from('protocol', 'chain', 'coordinator', 'client', 'runtime', 'replication'),
       'compare/a.ts': from('protocol', 'chain', 'coordinator', 'client', 'runtime', 'sim'),

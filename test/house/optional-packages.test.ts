@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { loadPackage, missingPackage } from '../../runtime/processes/optional-package.ts'
+import { loadPackage, missingPackage } from '../../sim/local-cluster/optional-package.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 
 test('ioredis is not installed with the program, and no command needs it in order to start', () => {
   const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
   expect(dependencies).not.toHaveProperty('ioredis')
-  const sources = ['cli', 'compare', 'runtime', 'sim'].flatMap((folder) =>
+  const sources = ['cli', 'compare', 'coordinator', 'redis', 'runtime', 'server', 'sim'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))
       .map((name) => join(folder, name)),

@@ -22,14 +22,14 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/slots.ts': ['There are {SLOT_COUNT} slots'],
     'protocol/timers.ts': ['two clocks differ by less than {DRIFT_BOUND} %'],
     'protocol/transport.ts': ['more than {queueBytesMax} MiB wait for it'],
-    'runtime/coordinator/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
-    'runtime/server/data-server-options.ts': ['A tick comes every {TICK_MS} ms'],
-    'runtime/server/scheduler.ts': [
+    'coordinator/process/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
+    'server/data-server-options.ts': ['A tick comes every {TICK_MS} ms'],
+    'server/scheduler.ts': [
       'a budget of {BUDGET_MS} ms',
       'runs for {SLICE_MS} ms',
       'is meant to take at most {PIECE_MS_MAX} ms',
     ],
-    'runtime/storage/lmdb-store.ts': ['batches: {BATCH.bytes} MiB, {BATCH.keys} keys or {BATCH.delayMs} s'],
+    'server/storage/lmdb-store.ts': ['batches: {BATCH.bytes} MiB, {BATCH.keys} keys or {BATCH.delayMs} s'],
     'runtime/storage/wal/segments.ts': ['{RESERVE_BYTES} KiB at a time'],
     'runtime/storage/wal/wal.ts': [
       '`interval` syncs every {intervalMs} ms',
@@ -55,18 +55,21 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'coordinator/znodes/tree.ts': ['its data and {ZNODE_BYTES} bytes'],
     'coordinator/znodes/watches.ts': ['its path and {WATCH_BYTES} bytes'],
     'protocol/zookeeper/frames.ts': ['at most {PACKET_BYTES_MOST}, the same'],
-    'runtime/coordinator/door-limits.ts': [
+    'coordinator/process/door-limits.ts': [
       'sessions of the ensemble | {SESSIONS_MAX};',
       'after {SLOW_CLIENT_MS} s without progress',
       'ticks and at least {LONG_SESSION_MS} s',
     ],
-    'runtime/coordinator/leader-duties.ts': ['given up after {RECONFIG_PATIENCE_MS} s'],
-    'runtime/coordinator/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
-    'runtime/doors/zookeeper/client-connection.ts': [
+    'coordinator/process/leader-duties.ts': ['given up after {RECONFIG_PATIENCE_MS} s'],
+    'coordinator/process/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
+    'coordinator/zookeeper/client-connection.ts': [
       'has not read | {OUTPUT_PAUSE_BYTES} MiB | its socket is not read; at {OUTPUT_BYTES_MAX} MiB',
     ],
-    'runtime/doors/zookeeper/door.ts': ['first packet | {GREETING_MS} s', 'with a secret after {TRIAL_MS} s'],
-    'runtime/doors/zookeeper/places.ts': ['of all addresses | {STRANGERS_MAX},'],
+    'coordinator/zookeeper/service.ts': [
+      'first packet | {GREETING_MS} s',
+      'with a secret after {TRIAL_MS} s',
+    ],
+    'coordinator/zookeeper/places.ts': ['of all addresses | {STRANGERS_MAX},'],
   },
   'docs/ERRORS.md': {
     'chain/limits.ts': ['for one session ({sessionResultsMax}', 'slower than {retainedBytesMax} MiB'],
@@ -79,8 +82,8 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
   },
   'docs/NATS.md': {
     'protocol/transport.ts': ['is bounded ({queueBytesMax} MiB)'],
-    'runtime/doors/nats/gateway.ts': ['works on {AT_WORK_MAX} requests'],
-    'runtime/doors/nats/requests.ts': ['wait, {WAIT_MS_MAX} seconds at most'],
+    'cli/nats-gateway/gateway.ts': ['works on {AT_WORK_MAX} requests'],
+    'cli/nats-gateway/requests.ts': ['wait, {WAIT_MS_MAX} seconds at most'],
   },
   'docs/OPERATIONS.md': {
     'chain/limits.ts': [
@@ -92,13 +95,13 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'has registered for {quietMs} seconds',
     ],
     'coordinator/manager/placement.ts': ['mean is at least {WEIGHED_BYTES_MIN} MiB'],
-    'runtime/coordinator/door-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
-    'runtime/server/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
+    'coordinator/process/door-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
+    'server/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
     'runtime/storage/disk-space.ts': [
       'less than {RESERVE_BYTES} MiB of free space',
       'the reserve of {RESERVE_BYTES} MiB',
     ],
-    'runtime/storage/lmdb/store-file.ts': ['maps {MAP_BYTES} GiB'],
+    'server/storage/lmdb/store-file.ts': ['maps {MAP_BYTES} GiB'],
     'runtime/storage/wal/wal.ts': ['synced every {intervalMs} ms', 'segments of {segmentBytesMax} MiB'],
   },
   'docs/PROTOCOL.md': {
@@ -119,12 +122,9 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'the protocol version ({PROTOCOL_VERSION})',
     ],
     'protocol/transport.ts': ['A body has at most {frameBytesMax} MiB'],
-    'runtime/coordinator/member.ts': ['were heard, every {HEARD_MS} ms'],
-    'runtime/server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
-    'runtime/server/value-fan-out.ts': [
-      '{PATIENCE_MS} ms after a position',
-      'asked again every {AGAIN_MS} ms',
-    ],
+    'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
+    'server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
+    'server/value-fan-out.ts': ['{PATIENCE_MS} ms after a position', 'asked again every {AGAIN_MS} ms'],
     'transport/tcp.ts': ['The hello has {HELLO_TIMEOUT_MS} seconds', 'there are at most {STRANGERS_MAX}.'],
   },
   'docs/REDIS.md': {
@@ -133,18 +133,18 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'A key has 1 to {KEY_BYTES_MAX} bytes, any bytes, and a value at most {VALUE_BYTES_MAX} MiB',
       'have at most {COMMAND_KEY_BYTES_MAX} MiB together. Each counts as at least {COUNTED_KEY_BYTES_MIN} bytes',
     ],
-    'runtime/doors/redis/channels.ts': [
+    'redis/channels.ts': [
       'together may use {NAMES_BYTES_MAX} MiB, and patterns {PATTERNS_BYTES_MAX} MiB',
       'its name plus {PLACE_BYTES} bytes',
     ],
-    'runtime/doors/redis/change-follower.ts': ['wait up to {BEGIN_MS} s until'],
-    'runtime/doors/redis/keyspace-events.ts': ['are disconnected after {SILENCE_MS} s'],
-    'runtime/doors/redis/tracking.ts': ['forget everything after {SILENCE_MS} s'],
-    'runtime/doors/redis/commands/channels.ts': ['at most {SUBSCRIPTIONS_MAX} subscriptions'],
-    'runtime/doors/redis/commands/tracking.ts': ['at most {PREFIXES_MAX} prefixes'],
-    'runtime/doors/redis/lua/time-budget.ts': ['stopped after {SCRIPT_MS_MAX} ms of CPU time'],
-    'runtime/doors/redis/glob.ts': ['PUBSUB have at most {PATTERN_BYTES_MAX} bytes'],
-    'runtime/doors/redis/settings.ts': [
+    'redis/change-follower.ts': ['wait up to {BEGIN_MS} s until'],
+    'redis/keyspace-events.ts': ['are disconnected after {SILENCE_MS} s'],
+    'redis/tracking.ts': ['forget everything after {SILENCE_MS} s'],
+    'redis/commands/channels.ts': ['at most {SUBSCRIPTIONS_MAX} subscriptions'],
+    'redis/commands/tracking.ts': ['at most {PREFIXES_MAX} prefixes'],
+    'redis/lua/time-budget.ts': ['stopped after {SCRIPT_MS_MAX} ms of CPU time'],
+    'redis/glob.ts': ['PUBSUB have at most {PATTERN_BYTES_MAX} bytes'],
+    'redis/settings.ts': [
       'takes {connectionsMax} connections',
       'A request has at most {requestBytesMax} MiB, and all waiting requests together {inputBytesMax} MiB',
       'more than {outputPauseBytes} MiB of unread',
@@ -153,9 +153,9 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'one value of up to {bytesBehindWriteMax} KiB',
       'remembers {trackedBytesMax} MiB',
     ],
-    'runtime/server/scheduler.ts': ['runs for {SLICE_MS} ms'],
-    'runtime/doors/redis/space.ts': ['take at most {COPIED_MAX} members'],
-    'runtime/server/data-server-options.ts': ['looks for such keys every {TICK_MS} ms'],
+    'server/scheduler.ts': ['runs for {SLICE_MS} ms'],
+    'redis/space.ts': ['take at most {COPIED_MAX} members'],
+    'server/data-server-options.ts': ['looks for such keys every {TICK_MS} ms'],
   },
   'docs/SECURITY.md': {
     'chain/limits.ts': ['{resultBytesMax} GiB in each chain'],
@@ -166,14 +166,14 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'protocol/scram.ts': ['for more than {ITERATIONS_MAX}, which'],
     'runtime/closed-lines.ts': ['At most {LINES_PER_SECOND} lines a second'],
-    'runtime/doors/http.ts': [
+    'runtime/http/listener.ts': [
       '{CONNECTIONS_MAX}: one more closes the one',
       '{UNANSWERED_MAX} answers; closed after {SILENCE_MS} s',
     ],
-    'runtime/doors/redis/request-reader.ts': [
+    'redis/request-reader.ts': [
       'at most {STRANGERS_ARGUMENTS_MAX} arguments of {STRANGERS_BULK_BYTES_MAX} KiB',
     ],
-    'runtime/doors/redis/settings.ts': [
+    'redis/settings.ts': [
       'has {loginTimeoutMs} s for its login. {strangersMax} may be',
       'connections` | {connectionsPerAddressMax} |',
       'closed at {outputBytesMax} MiB of messages',

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { readStatus } from '../../learn/live/read-status.ts'
+import type { LiveSnapshot } from '../../learn/live/snapshot.ts'
 import { flowsOf, growth } from '../../learn/page/ui/live/flow.ts'
 import { liveBoard, whyIsSilent } from '../../learn/page/ui/live/live-board.ts'
 import { shortNumber } from '../../learn/page/ui/live/short-number.ts'
-import { readStatus } from '../../runtime/live/read-status.ts'
-import type { LiveSnapshot } from '../../runtime/live/snapshot.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
 const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }

@@ -4,9 +4,9 @@ import { connect as connectTcp } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
+import type { LiveEvent } from '../../learn/live/snapshot.ts'
+import { ClusterWatch } from '../../learn/live/watch-cluster.ts'
 import { type Lab, type LabOptions, openLab } from '../../learn/page/serve/open-lab.ts'
-import type { LiveEvent } from '../../runtime/live/snapshot.ts'
-import { ClusterWatch } from '../../runtime/live/watch-cluster.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from './fake-cluster.ts'
 
 const ends: (() => Promise<void> | void)[] = []

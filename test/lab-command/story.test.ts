@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { readStatus } from '../../runtime/live/read-status.ts'
-import { ratesBetween, readRequestTimes } from '../../runtime/live/request-times.ts'
-import type { LiveChain, LiveSnapshot } from '../../runtime/live/snapshot.ts'
-import { storyOf } from '../../runtime/live/story.ts'
+import { readStatus } from '../../learn/live/read-status.ts'
+import { ratesBetween, readRequestTimes } from '../../learn/live/request-times.ts'
+import type { LiveChain, LiveSnapshot } from '../../learn/live/snapshot.ts'
+import { storyOf } from '../../learn/live/story.ts'
 import { coordinatorStatus, requestMetrics, serverStatus } from './fake-cluster.ts'
 
 const NOTHING: LiveSnapshot = {

@@ -5,8 +5,19 @@ import { join } from 'node:path'
 import type { Mutant } from './mutants.ts'
 
 const SOURCES = [
-  ...['protocol', 'chain', 'coordinator', 'transport', 'client', 'runtime'],
-  ...['replication', 'sim', 'compare', 'learn', 'cli'],
+  'protocol',
+  'chain',
+  'coordinator',
+  'transport',
+  'client',
+  'runtime',
+  'server',
+  'redis',
+  'replication',
+  'sim',
+  'compare',
+  'learn',
+  'cli',
 ]
 const SETTINGS = ['package.json', 'tsconfig.json', 'tsconfig.build.json']
 

@@ -9,7 +9,7 @@ import {
   tryReadWithReady,
   watchConfiguration,
 } from '../../client/recipes/configuration.ts'
-import { eventually } from '../runtime/coordinator/ensemble.ts'
+import { eventually } from '../coordinator-process/ensemble.ts'
 import { World } from './world.ts'
 
 let world: World

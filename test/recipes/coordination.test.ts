@@ -7,7 +7,7 @@ import { enterBarrier } from '../../client/recipes/double-barrier.ts'
 import { joinGroup, watchGroup } from '../../client/recipes/group.ts'
 import { dequeue, enqueue } from '../../client/recipes/queue.ts'
 import { announce, meet, openRendezvous } from '../../client/recipes/rendezvous.ts'
-import { eventually } from '../runtime/coordinator/ensemble.ts'
+import { eventually } from '../coordinator-process/ensemble.ts'
 import { World } from './world.ts'
 
 let world: World

@@ -16,7 +16,7 @@ import {
   meet,
   readWithReady,
 } from '../../client/recipes/index.ts'
-import { eventually } from '../runtime/coordinator/ensemble.ts'
+import { eventually } from '../coordinator-process/ensemble.ts'
 import { World } from './world.ts'
 
 let world: World

@@ -4,7 +4,7 @@ import { becomeLeader, leaderOf } from '../../client/recipes/election.ts'
 import type { HeldZnode } from '../../client/recipes/held-znode.ts'
 import { acquireLock, acquireSimpleLock } from '../../client/recipes/lock.ts'
 import { acquireReadLock, acquireWriteLock } from '../../client/recipes/read-write-lock.ts'
-import { eventually } from '../runtime/coordinator/ensemble.ts'
+import { eventually } from '../coordinator-process/ensemble.ts'
 import { aborted, World } from './world.ts'
 
 let world: World

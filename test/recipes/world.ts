@@ -5,7 +5,7 @@ import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { Ensemble } from '../runtime/coordinator/ensemble.ts'
+import { Ensemble } from '../coordinator-process/ensemble.ts'
 
 const TICK_MS = 100
 

@@ -1,6 +1,6 @@
 /** A server knows the scripts of its own clients, wherever they run. The proxy n3 is in no chain. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { sha1 } from '../../runtime/doors/redis/sha1.ts'
+import { sha1 } from '../../redis/sha1.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'
 
 let cluster: MovingCluster

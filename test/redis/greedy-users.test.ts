@@ -2,9 +2,9 @@
 
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
-import { Channels, messageBytes } from '../../runtime/doors/redis/channels.ts'
-import { matchesGlob } from '../../runtime/doors/redis/glob.ts'
-import type { RedisSession } from '../../runtime/doors/redis/session.ts'
+import { Channels, messageBytes } from '../../redis/channels.ts'
+import { matchesGlob } from '../../redis/glob.ts'
+import type { RedisSession } from '../../redis/session.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
 afterEach(() => {

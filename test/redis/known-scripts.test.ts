@@ -1,7 +1,7 @@
 /** The scripts that a server knows by their hash. */
 import { expect, test } from 'vitest'
-import { Scripts } from '../../runtime/doors/redis/scripts.ts'
-import { sha1 } from '../../runtime/doors/redis/sha1.ts'
+import { Scripts } from '../../redis/scripts.ts'
+import { sha1 } from '../../redis/sha1.ts'
 
 const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
 /** Each of these scripts counts as 1000 bytes, with what it costs besides its text. */

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
-import { openRedisDoor } from '../../runtime/doors/redis/node-door.ts'
-import type { RedisStore } from '../../runtime/doors/redis/store.ts'
-import { ClusterView } from '../../runtime/server/cluster-view.ts'
+import { openRedisDoor } from '../../redis/node-door.ts'
+import type { RedisStore } from '../../redis/store.ts'
+import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { host } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'

@@ -17,7 +17,7 @@ const REGRESSIONS: readonly Regression[] = [
     run: { seed: 101_731 },
     found:
       'a late renewal of a life that was over had the next life dropped from its chain under a live lease',
-    cured: 'runtime/server/membership.ts; test/simulator/control/late-renewal.test.ts',
+    cured: 'server/membership.ts; test/simulator/control/late-renewal.test.ts',
   },
   {
     run: { seed: 4 },
@@ -32,7 +32,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 124, faults: ['crash', 'pause', 'partition', 'one-way', 'link-break'] },
     found: 'a manager back from an outage created a chain with members whose lives were over',
-    cured: 'runtime/manager/manager-loop.ts; test/simulator/control/manager-behind.test.ts',
+    cured: 'coordinator/manager-process/manager-loop.ts; test/simulator/control/manager-behind.test.ts',
   },
   {
     run: { seed: 10_468 },
@@ -42,7 +42,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 64 },
     found: 'what said that the last serving member had been one left the log before its store had it',
-    cured: 'runtime/server/chain-log.ts; test/runtime/server/chain-log.test.ts',
+    cured: 'server/chain-log.ts; test/server/chain-log.test.ts',
   },
   {
     run: { seed: 402_827 },
@@ -83,12 +83,12 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 401_226_541 },
     found: 'a server was never told of another one by coordinators that had been restored, and ignored it',
-    cured: 'runtime/server/membership.ts (meet)',
+    cured: 'server/membership.ts (meet)',
   },
   {
     run: { seed: 930_000_912 },
     found: 'a manager whose connection broke while it read the tree went on planning with an older view',
-    cured: 'runtime/manager/tree-mirror.ts; test/runtime/manager/tree-mirror.test.ts',
+    cured: 'coordinator/manager-process/tree-mirror.ts; test/manager-process/tree-mirror.test.ts',
   },
   {
     run: { seed: 985_000_554 },
@@ -110,7 +110,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 4, redis: true },
     found: 'a cached reply was never invalidated, because another command had read the changed key',
-    cured: 'runtime/doors/redis/tracking.ts; test/redis/late-changes.test.ts',
+    cured: 'redis/tracking.ts; test/redis/late-changes.test.ts',
   },
   {
     run: { seed: 3_200_100_058, redis: true },
@@ -120,7 +120,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 3_200_200_007, redis: true },
     found: 'RANDOMKEY failed with the error of a scan when slots left its server, instead of TRYAGAIN',
-    cured: 'runtime/doors/redis/commands/scanning.ts (randomKey)',
+    cured: 'redis/commands/scanning.ts (randomKey)',
   },
 ]
 

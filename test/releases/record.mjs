@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path'
 const [checkout, name, protocol = 'craq'] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
 const built = (path) => resolve(checkout, 'dist', path)
-const { startLocalCluster } = await import(built('runtime/processes/local-cluster.js'))
+const { startLocalCluster } = await import(built('sim/local-cluster/local-cluster.js'))
 const { connect } = await import(built('client/index.js'))
 
 const YEAR_2200 = Date.UTC(2200, 0)

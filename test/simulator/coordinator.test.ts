@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { decodeBody, encodeBody, toWireArray } from '../../runtime/coordinator/peer-messages.ts'
+import { decodeBody, encodeBody, toWireArray } from '../../coordinator/process/peer-messages.ts'
 import type { PeerCodec } from '../../sim/coordinator/peers.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'

@@ -1,6 +1,6 @@
 /** The Redis listener in the simulator. The mutants of sim/broken/redis-rules.ts test its other checks. */
 import { describe, expect, test } from 'vitest'
-import { COMMANDS } from '../../runtime/doors/redis/registry.ts'
+import { COMMANDS } from '../../redis/registry.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkGroup } from '../../sim/redis/check-group.ts'
 import { RedisGroups } from '../../sim/redis/key-groups.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import type { StoredRecord } from '../../runtime/server/ports.ts'
+import type { StoredRecord } from '../../server/ports.ts'
 import { CommittedHistory, WeakReadJudge, WeakReadViolation } from '../../sim/client/weak-reads.ts'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'

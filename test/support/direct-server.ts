@@ -4,8 +4,8 @@ import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/clien
 import type { Consistency, ReadResult } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import type { LocalCluster } from '../../runtime/processes/local-cluster.ts'
 import { memberCredentials } from '../../runtime/security/link-proof.ts'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
 /** What `Omit` would lose of a union. */

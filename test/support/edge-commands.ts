@@ -2,9 +2,10 @@
  * A table of the commands of every door, with their fields, and a function that sends each with given
  * numbers. All test cases are made from it.
  */
+
+import { ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { ENDPOINTS } from '../../runtime/doors/nats/requests.ts'
 import { EDGES, type Edges } from '../../sim/edges.ts'
 import type { RedisWire } from './redis-wire.ts'
 

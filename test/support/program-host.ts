@@ -1,6 +1,6 @@
-import { nodeRedisPorts } from '../../runtime/doors/redis/node-ports.ts'
-import { proceduresOf } from '../../runtime/doors/redis/program.ts'
-import { ProgramHost } from '../../runtime/doors/redis/program-host.ts'
+import { nodeRedisPorts } from '../../redis/node-ports.ts'
+import { proceduresOf } from '../../redis/program.ts'
+import { ProgramHost } from '../../redis/program-host.ts'
 
 /** A host for tests that run programs and do not care which scripts it knows. */
 export const host = new ProgramHost(nodeRedisPorts)

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts } from '../../runtime/processes/free-ports.ts'
+import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 
 /** Where the reply that begins at `start` ends; -1: it is not complete. */
 export function replyEnd(text: string, start = 0): number {

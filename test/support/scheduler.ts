@@ -1,4 +1,4 @@
-import { Scheduler } from '../../runtime/server/scheduler.ts'
+import { Scheduler } from '../../server/scheduler.ts'
 
 /** Makes a scheduler without a server. The test moves its clock and ends its iterations. */
 export function handScheduler() {

@@ -1,6 +1,6 @@
+import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { addressText } from '../../../protocol/address.ts'
 import { membersWanted } from '../../../protocol/cluster.ts'
-import type { ChainZnode } from '../../../runtime/manager/chain-znode.ts'
 import { membersText, noteLines } from '../../cluster-status.ts'
 import { type ClusterTree, chainsWith, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'

@@ -1,7 +1,7 @@
+import { changeCluster } from '../../../coordinator/manager-process/cluster-znode.ts'
 import { isWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { rangesText } from '../../../protocol/slots.ts'
-import { changeCluster } from '../../../runtime/manager/cluster-znode.ts'
 import { chainNamed, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'

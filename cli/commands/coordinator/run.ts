@@ -1,8 +1,8 @@
 import type { InferredOptionTypes } from 'yargs'
+import { sessionBounds } from '../../../coordinator/process/door-limits.ts'
+import type { DoorSettings } from '../../../coordinator/process/options.ts'
+import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { PACKET_BYTES_MOST } from '../../../protocol/zookeeper/frames.ts'
-import { sessionBounds } from '../../../runtime/coordinator/door-limits.ts'
-import type { DoorSettings } from '../../../runtime/coordinator/options.ts'
-import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../runtime/doors/zookeeper/four-letter-words.ts'
 import { command } from '../../command.ts'
 import { parseMembers } from '../../ensemble-members.ts'
 import { wholeWithin } from '../../numbers.ts'
@@ -94,7 +94,7 @@ export const runCoordinatorCommand = command({
     const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
     await refuseOpenBind(args, host, '--members: the host of this one,')
     return runUntilSignal(args['log-level'], async (logger) => {
-      const { startCoordinatorProcess } = await import('../../../runtime/coordinator/coordinator-process.ts')
+      const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
       return startCoordinatorProcess({
         id: args.id,
         members,

@@ -1,10 +1,10 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
-import { jsonBytes } from '../../../runtime/json-records.ts'
 import { showLine } from '../../bytes.ts'
 import { command } from '../../command.ts'
 import { withEnsemble } from '../../ensemble.ts'
 import { flag } from '../../option-kinds.ts'
 import { interrupted, note, say, sayJson } from '../../output.ts'
+import { jsonBytes } from '../../records/json-records.ts'
 import { pathPositional, toPath, znodeOptions } from '../../znodes.ts'
 
 export const watchZnodeCommand = command({

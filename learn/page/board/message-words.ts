@@ -1,11 +1,11 @@
 /** Names a message on its way, and describes its content. */
 
+import type { PeerBody, PeerMessage } from '../../../coordinator/process/peer-messages.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { decodeCommand } from '../../../coordinator/znodes/command.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import type { Batch } from '../../../protocol/codec/batch.ts'
-import type { PeerBody, PeerMessage } from '../../../runtime/coordinator/peer-messages.ts'
 import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
 import { entryText, valueText } from './value-text.ts'
 import type { FieldView, Plane } from './view.ts'

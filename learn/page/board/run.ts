@@ -1,4 +1,4 @@
-import type { PeerBody, PeerMessage } from '../../../runtime/coordinator/peer-messages.ts'
+import type { PeerBody, PeerMessage } from '../../../coordinator/process/peer-messages.ts'
 import type { BrokenRule } from '../../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'

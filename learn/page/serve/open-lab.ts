@@ -3,8 +3,8 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LiveEvent, LiveHealth, StoryLine } from '../../../runtime/live/snapshot.ts'
-import { type ClientAddresses, ClusterWatch, type WatchOptions } from '../../../runtime/live/watch-cluster.ts'
+import type { LiveEvent, LiveHealth, StoryLine } from '../../live/snapshot.ts'
+import { type ClientAddresses, ClusterWatch, type WatchOptions } from '../../live/watch-cluster.ts'
 import { builtPage, type PageFile, pageFiles } from './page-files.ts'
 
 /** Control over the processes that the server of the page has started itself. */

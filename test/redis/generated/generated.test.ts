@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { COMMANDS } from '../../../runtime/doors/redis/registry.ts'
+import { COMMANDS } from '../../../redis/registry.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import {
   encodeRequest,

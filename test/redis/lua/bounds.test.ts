@@ -1,9 +1,9 @@
 /** No script takes much time or memory, and none leaves anything behind for the next. */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
-import { ScriptStopped } from '../../../runtime/doors/redis/lua/time-budget.ts'
-import { ReplyError } from '../../../runtime/doors/redis/reply-error.ts'
-import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
+import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { ScriptStopped } from '../../../redis/lua/time-budget.ts'
+import { ReplyError } from '../../../redis/reply-error.ts'
+import { ReplyWriter } from '../../../redis/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 import { SmallStore } from './small-store.ts'
 

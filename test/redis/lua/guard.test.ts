@@ -1,11 +1,11 @@
 /** The two stops of a script: the counter in Lua's code, and the timer for functions of JavaScript. */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
-import type { Machine } from '../../../runtime/doors/redis/lua/machine.ts'
-import { nodeScriptTimer } from '../../../runtime/doors/redis/lua/node-script-timer.ts'
-import { countingTimer, type ScriptTimer } from '../../../runtime/doors/redis/lua/script-timer.ts'
-import { ScriptStarved, ScriptStopped, TimeBudget } from '../../../runtime/doors/redis/lua/time-budget.ts'
-import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
+import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import type { Machine } from '../../../redis/lua/machine.ts'
+import { nodeScriptTimer } from '../../../redis/lua/node-script-timer.ts'
+import { countingTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
+import { ScriptStarved, ScriptStopped, TimeBudget } from '../../../redis/lua/time-budget.ts'
+import { ReplyWriter } from '../../../redis/reply-writer.ts'
 
 const LARGE = "('x'):rep(20000)"
 const TOO_LONG = 'has run for more than 90 ms'

@@ -1,9 +1,9 @@
 /** Scripts have the replies that Redis 7.0.15 gives them, byte by byte. */
 import { spawnSync } from 'node:child_process'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Interpreter } from '../../../runtime/doors/redis/lua/interpreter.ts'
-import { ReplyError } from '../../../runtime/doors/redis/reply-error.ts'
-import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
+import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { ReplyError } from '../../../redis/reply-error.ts'
+import { ReplyWriter } from '../../../redis/reply-writer.ts'
 import { type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { countedTime } from './counted-time.ts'
 import { type RecordedScript, readScripts, shown, writeReplies } from './recorded-scripts.ts'

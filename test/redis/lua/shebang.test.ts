@@ -1,6 +1,6 @@
 /** A script declares in its first line what it needs. */
 import { expect, test } from 'vitest'
-import { scriptFlags } from '../../../runtime/doors/redis/lua/shebang.ts'
+import { scriptFlags } from '../../../redis/lua/shebang.ts'
 
 test('flags are read from the first line', () => {
   expect(scriptFlags('return 1')).toBeNull()

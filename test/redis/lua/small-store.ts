@@ -1,7 +1,7 @@
 /** Some Redis commands on a map: enough to try scripts without a server. Its clock stands still. */
 
-import { ReplyWriter } from '../../../runtime/doors/redis/reply-writer.ts'
-import type { Args } from '../../../runtime/doors/redis/request-reader.ts'
+import { ReplyWriter } from '../../../redis/reply-writer.ts'
+import type { Args } from '../../../redis/request-reader.ts'
 
 type Value = string | Map<string, string>
 type Command = (store: SmallStore, args: readonly string[], reply: ReplyWriter) => void

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type HttpDoor, openHttpDoor } from '../../../runtime/doors/http.ts'
+import { type HttpDoor, openHttpDoor } from '../../../runtime/http/listener.ts'
 
 let door: HttpDoor
 let problem: string | null = null

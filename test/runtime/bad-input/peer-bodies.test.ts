@@ -1,9 +1,9 @@
 /** Bodies that would cost the unpacker of msgpack far more than they weigh. */
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
+import { checkShape } from '../../../coordinator/process/msgpack-shape.ts'
+import { decodeBody, encodeBody } from '../../../coordinator/process/peer-messages.ts'
 import { FrameError } from '../../../protocol/frame.ts'
-import { checkShape } from '../../../runtime/coordinator/msgpack-shape.ts'
-import { decodeBody, encodeBody } from '../../../runtime/coordinator/peer-messages.ts'
 
 const bytes = (...parts: readonly (number | readonly number[])[]) => Uint8Array.from(parts.flat())
 const repeated = (count: number, ...part: readonly number[]) =>

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { HttpConnections } from '../../../runtime/doors/http-connections.ts'
+import { HttpConnections } from '../../../runtime/http/connections.ts'
 
 class FakeSocket extends EventEmitter {
   destroyed = false

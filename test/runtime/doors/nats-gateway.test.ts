@@ -1,9 +1,9 @@
 /** The gateway as a plain NATS client sees it: a real broker, and servers that only pretend. */
 import { connect, type Msg, type NatsConnection, RequestStrategy } from 'nats'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import type { Client } from '../../../client/client.ts'
 import { connectOver } from '../../../client/connect.ts'
-import { type NatsGateway, openNatsGateway } from '../../../runtime/doors/nats/gateway.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { freePorts } from '../../../runtime/processes/free-ports.ts'
+import { freePorts } from '../../../sim/local-cluster/free-ports.ts'
 
 test('a port is given to one caller only, also before its server listens', async () => {
   // By chance alone, about eleven ports of the second call would be among those of the first.

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { MEMBER, type Principal } from '../../../protocol/access.ts'
-import { type HttpDoor, openHttpDoor } from '../../../runtime/doors/http.ts'
+import { type HttpDoor, openHttpDoor } from '../../../runtime/http/listener.ts'
 import { basicAuthorization, memberAuthorization } from '../../../runtime/security/basic-authorization.ts'
 import type { Claim } from '../../../runtime/security/logins.ts'
 

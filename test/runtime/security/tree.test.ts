@@ -2,16 +2,16 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { EVERYBODY } from '../../../client/coordinator/new-znodes.ts'
+import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { READ_ONLY_ACL as READ_ONLY } from '../../../coordinator/znodes/acl.ts'
 import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
 import type { Logger } from '../../../runtime/logger.ts'
-import { startManager } from '../../../runtime/manager/start-manager.ts'
 import { newRecord } from '../../../runtime/security/passwords.ts'
 import { treeAccess } from '../../../runtime/security/tree-access.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
 import { Users } from '../../../runtime/security/users.ts'
+import { Ensemble, eventually } from '../../coordinator-process/ensemble.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
-import { Ensemble, eventually } from '../coordinator/ensemble.ts'
 
 const SECRET = { coordinatorPassword: 'from-the-secret' }
 const OPTIONS = {

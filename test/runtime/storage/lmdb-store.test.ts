@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
-import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../runtime/storage/lmdb-store.ts'
+import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
 import { builtEntry } from '../../support/cluster.ts'
 
 let path: string

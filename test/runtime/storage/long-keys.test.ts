@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { emptyEntry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
-import { type LmdbStore, openLmdbStore } from '../../../runtime/storage/lmdb-store.ts'
+import { type LmdbStore, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
 
 let path: string
 let opened: LmdbStore | null = null

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { OPERATORS } from '../../../protocol/access.ts'
 import { beginBody } from '../../../protocol/codec/field-writer.ts'
-import { decodeSession } from '../../../runtime/storage/lmdb/session-codec.ts'
+import { decodeSession } from '../../../server/storage/lmdb/session-codec.ts'
 
 test('a session that was stored before sessions had owners belongs to the operators', () => {
   const old = beginBody()

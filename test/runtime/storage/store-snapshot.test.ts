@@ -5,8 +5,8 @@ import { afterAll, expect, test } from 'vitest'
 import type { StoredItem } from '../../../chain/clean-store.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
-import type { StoreSnapshot } from '../../../runtime/storage/durable-store.ts'
-import { openLmdbStore } from '../../../runtime/storage/lmdb-store.ts'
+import type { StoreSnapshot } from '../../../server/storage/durable-store.ts'
+import { openLmdbStore } from '../../../server/storage/lmdb-store.ts'
 
 const path = mkdtempSync(join(tmpdir(), 'catenary-snapshot-'))
 afterAll(() => rmSync(path, { recursive: true, force: true }))

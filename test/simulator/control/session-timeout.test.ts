@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { changeCluster } from '../../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
 import {
   chainPath,
@@ -7,7 +8,6 @@ import {
   reportPath,
   serverPath,
 } from '../../../runtime/cluster-znodes.ts'
-import { changeCluster } from '../../../runtime/manager/cluster-znode.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { ControlWorld } from './control-world.ts'
 

@@ -2,7 +2,7 @@
  * Works out what travels on the links of a real chain. Nobody sees single messages there, but two looks tell
  * how many there were. Pure.
  */
-import type { LiveChain, LiveReplica, LiveServer, LiveSnapshot } from '../../../../runtime/live/snapshot.ts'
+import type { LiveChain, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 
 export interface LinkFlow {
   readonly from: string

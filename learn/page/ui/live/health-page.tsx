@@ -1,6 +1,6 @@
 /** Shows what `catenary health` finds, again and again. */
 import { useEffect, useState } from 'preact/hooks'
-import type { LiveHealth } from '../../../../runtime/live/snapshot.ts'
+import type { LiveHealth } from '../../../live/snapshot.ts'
 
 const EVERY_MS = 3_000
 

@@ -3,12 +3,7 @@
  * Pure.
  */
 
-import type {
-  LiveCoordinator,
-  LiveReplica,
-  LiveServer,
-  LiveSnapshot,
-} from '../../../../runtime/live/snapshot.ts'
+import type { LiveCoordinator, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 import type {
   BoardView,
   ChainEntryView,

@@ -1,11 +1,6 @@
 import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type {
-  LiveControls,
-  LiveCoordinator,
-  LiveServer,
-  LiveSnapshot,
-} from '../../../../runtime/live/snapshot.ts'
+import type { LiveControls, LiveCoordinator, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 import type { CardParts } from '../figure/card-parts.ts'
 import { shortName } from '../figure/node-menu.tsx'
 import { whyIsSilent } from './live-board.ts'

@@ -1,11 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import type {
-  LiveControls,
-  LiveEvent,
-  LiveRates,
-  LiveSnapshot,
-  StoryLine,
-} from '../../../../runtime/live/snapshot.ts'
+import type { LiveControls, LiveEvent, LiveRates, LiveSnapshot, StoryLine } from '../../../live/snapshot.ts'
 
 export interface RatePoint {
   readonly atMs: number

@@ -1,7 +1,7 @@
 /** A real cluster, as its processes tell it; they may die while it is shown. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { LiveChain, LiveRates, LiveSnapshot, StoryLine } from '../../../../runtime/live/snapshot.ts'
+import type { LiveChain, LiveRates, LiveSnapshot, StoryLine } from '../../../live/snapshot.ts'
 import { CardPartsContext } from '../figure/card-parts.ts'
 import { ChainChoice } from '../figure/chain-choice.tsx'
 import { Figure } from '../figure/figure.tsx'

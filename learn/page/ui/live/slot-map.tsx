@@ -1,5 +1,5 @@
 import { rangesText, SLOT_COUNT, type SlotRange, slotsIn } from '../../../../protocol/slots.ts'
-import type { LiveChain } from '../../../../runtime/live/snapshot.ts'
+import type { LiveChain } from '../../../live/snapshot.ts'
 
 /** Shows which chain owns which slots, and which slots are moving. A single chain owns them all. */
 export function SlotMap({ chains }: { readonly chains: readonly LiveChain[] }) {

@@ -12,9 +12,9 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
     '../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
     '../../../../client/core/{tries,map-refresh}.ts',
     '../../../../client/coordinator/session.ts',
-    '../../../../runtime/doors/zookeeper/client-connection.ts',
-    '../../../../runtime/server/client-door.ts',
-    '../../../../runtime/coordinator/member.ts',
+    '../../../../coordinator/zookeeper/client-connection.ts',
+    '../../../../server/client-door.ts',
+    '../../../../coordinator/process/member.ts',
   ],
   { query: '?raw', import: 'default', eager: true },
 )

@@ -1,0 +1,28 @@
+/** The http door of a gateway: its health and its metrics. */
+import type { Address } from '../../protocol/transport.ts'
+import { type HttpDoor, openHttpDoor } from '../../runtime/http/listener.ts'
+import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
+
+const FAMILIES: readonly Family<NatsGatewayStatus>[] = [
+  gauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
+  gauge('catenary_gateway_pending', 'Requests without an answer', ({ atWork }) => atWork),
+  counter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),
+  counter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
+]
+
+export const gatewayMetrics = (look: () => NatsGatewayStatus) => new MetricPage(FAMILIES, look)
+
+/** @throws the port is taken. */
+export function openGatewayHttp(
+  gateway: Pick<NatsGateway, 'status' | 'subjects'>,
+  listen: Address,
+): Promise<HttpDoor> {
+  return openHttpDoor({
+    ...listen,
+    status: () => ({ subjects: gateway.subjects, ...gateway.status() }),
+    unhealthy: () => null, // a bug ends the process
+    unready: () => (gateway.status().connected ? null : 'no broker is connected'),
+    metrics: async () => gatewayMetrics(() => gateway.status()),
+  })
+}

@@ -1,0 +1,310 @@
+/**
+ * Serves the store to plain NATS clients in any language. Requests are JSON messages to a NATS micro service,
+ * which `nats micro ls` lists. A gateway is a native client of the store and has no state, so any number of
+ * them can share the work.
+ */
+import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
+import type { Change, Client, Watch } from '../../client/index.ts'
+import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
+import { checkNodeName } from '../../protocol/transport.ts'
+import { connectNats } from '../../transport/nats-connect.ts'
+import { withoutSecrets } from '../../transport/nats-url.ts'
+import { changeJson } from '../records/json-records.ts'
+import { ENDPOINTS, type Endpoint, parseRequest, type Reply } from './requests.ts'
+import { StreamCheck } from './stream-check.ts'
+
+interface NatsGatewayOptions {
+  readonly client: Client
+  /** A URL for `parseNatsUrl`. */
+  readonly url: string
+  readonly cluster: string
+  readonly version: string
+  /** Whether to publish every change. One gateway of a cluster should. */
+  readonly feed: boolean
+  readonly logger: {
+    info(facts: object, text: string): void
+    warn(facts: object, text: string): void
+  }
+}
+
+export interface NatsGatewayStatus {
+  /** Whether the gateway has a connection to the broker. */
+  readonly connected: boolean
+  /** Number of requests without an answer. */
+  readonly atWork: number
+  readonly answered: number
+  /** Number of requests that were answered with an error. */
+  readonly failed: number
+}
+
+export interface NatsGateway {
+  readonly subjects: readonly string[]
+  status(): NatsGatewayStatus
+  close(): Promise<void>
+}
+
+/** Requests in progress. Further ones are answered OVERLOADED. */
+const AT_WORK_MAX = 1024
+/**
+ * Requests for changes that may wait at a time. They must leave room for requests that are answered at once.
+ */
+const WAITING_MAX = AT_WORK_MAX / 2
+/** HTTP status codes, which tools show beside the message. */
+const STATUS: Partial<Record<ErrorCode, number>> = {
+  BAD_ARGUMENT: 400,
+  CROSS_CHAIN: 400,
+  FORBIDDEN: 403,
+  NOT_A_NUMBER: 400,
+  TOO_LARGE: 413,
+  POSITION_LOST: 410,
+  OVERLOADED: 429,
+  TIMEOUT: 504,
+}
+const FEED_RETRY_MS = 1_000
+
+/**
+ * Serves `catenary.<cluster>.kv.get`, `put`, `delete`, `cas`, `incr` and `changes`. With `feed`, it also
+ * publishes on `catenary.<cluster>.feed.<chain>`.
+ * @throws {StoreError} as `connectNats` does.
+ */
+export async function openNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
+  checkNodeName('cluster', options.cluster)
+  const { cluster, url, logger } = options
+  const connection = await connectNats({ url, name: `catenary ${cluster} gateway` })
+  const service = await connection.services.add({
+    name: `catenary-${cluster}`,
+    version: options.version,
+    description: `The key-value store ${cluster}: JSON requests, linearizable answers`,
+  })
+  const group = service.addGroup(`catenary.${cluster}.kv`)
+  const desk = new Desk(connection, options)
+  for (const [name, endpoint] of Object.entries(ENDPOINTS)) {
+    group.addEndpoint(name, {
+      metadata: { format: endpoint.describe },
+      handler: (error, message) => {
+        if (error === null) void desk.onRequest(name, endpoint, message)
+      },
+    })
+  }
+  const feed = options.feed ? new FeedPublisher(connection, options) : null
+  await connection.flush()
+  const check = new StreamCheck({
+    connection,
+    cluster,
+    feed: options.feed,
+    warn: (facts, text) => logger.warn(facts, text),
+  })
+  let connected = true
+  void reportConnection(connection, options, (now) => {
+    connected = now
+  })
+  return {
+    subjects: Object.keys(ENDPOINTS).map((name) => `catenary.${cluster}.kv.${name}`),
+    status: () => ({ connected, ...desk.counts }),
+    async close() {
+      check.close()
+      feed?.close()
+      await stopService(service)
+      await connection.drain().catch(() => {})
+      logger.info({ broker: withoutSecrets(url) }, 'the gateway has stopped')
+    },
+  }
+}
+
+/** Ignore errors: without the broker there is no service to stop. */
+const stopService = (service: Service) => service.stop().catch(() => null)
+
+async function reportConnection(
+  connection: NatsConnection,
+  { logger, url }: NatsGatewayOptions,
+  onChange: (connected: boolean) => void,
+): Promise<void> {
+  const broker = withoutSecrets(url)
+  for await (const { type } of connection.status()) {
+    if (type === 'disconnect' || type === 'reconnect') onChange(type === 'reconnect')
+    if (type === 'disconnect') logger.warn({ broker }, 'the broker was lost: connecting again')
+    else if (type === 'reconnect') logger.info({ broker }, 'connected to a broker again')
+  }
+}
+
+/** Answers requests, a limited number at a time. */
+class Desk {
+  readonly #connection: NatsConnection
+  readonly #client: Client
+  readonly #logger: NatsGatewayOptions['logger']
+  #atWork = 0
+  /** Number of waiting requests for changes. */
+  #waiting = 0
+  #answered = 0
+  #failed = 0
+
+  constructor(connection: NatsConnection, { client, logger }: NatsGatewayOptions) {
+    this.#connection = connection
+    this.#client = client
+    this.#logger = logger
+  }
+
+  get counts() {
+    return { atWork: this.#atWork, answered: this.#answered, failed: this.#failed }
+  }
+
+  #refusalOf(waits: boolean): string | null {
+    if (waits && this.#waiting >= WAITING_MAX) return `${WAITING_MAX} requests wait for changes`
+    return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are at work` : null
+  }
+
+  async onRequest(name: string, endpoint: Endpoint, message: ServiceMsg): Promise<void> {
+    const waits = name === 'changes' ? 1 : 0
+    const refusal = this.#refusalOf(waits === 1)
+    if (refusal !== null) {
+      this.#failed++
+      return respondError(message, new StoreError('OVERLOADED', `${refusal}; try again later`))
+    }
+    this.#atWork++
+    this.#waiting += waits
+    try {
+      const reply = await endpoint.answer(this.#client, parseRequest(endpoint, message.data))
+      message.respond(encode(reply, this.#connection))
+      this.#answered++
+    } catch (error) {
+      this.#failed++
+      if (error instanceof StoreError) return respondError(message, error)
+      this.#logger.warn({ err: error, endpoint: name }, 'a request failed in a way that nobody expected')
+      message.respondError(500, 'the request failed; the log of the gateway says why')
+    } finally {
+      this.#atWork--
+      this.#waiting -= waits
+    }
+  }
+}
+
+function respondError(message: ServiceMsg, { code, message: text, outcome }: StoreError): void {
+  const body = Buffer.from(JSON.stringify({ error: { code, message: text, outcome } }))
+  message.respondError(STATUS[code] ?? 500, `${code}: ${text}`.replace(/[\r\n]+/g, ' '), body)
+}
+
+const payloadMax = (connection: NatsConnection) => connection.info?.max_payload ?? 1024 * 1024
+
+/**
+ * Encodes a reply. Changes leave out values that are too long. @throws {StoreError} `TOO_LARGE` for the
+ * broker.
+ */
+function encode(reply: Reply, connection: NatsConnection): Uint8Array {
+  const most = payloadMax(connection)
+  const whole = Buffer.from(JSON.stringify(reply))
+  if (whole.length <= most) return whole
+  const { changes } = reply
+  if (Array.isArray(changes)) {
+    const shorter = Buffer.from(
+      JSON.stringify({ ...reply, changes: withoutLong(changes as Reply[], most / 2) }),
+    )
+    if (shorter.length <= most) return shorter
+  }
+  throw new StoreError(
+    'TOO_LARGE',
+    `the answer has ${whole.length} bytes; the broker carries ${most}: raise its max_payload, or use a native client`,
+  )
+}
+
+/** Leaves out the longest values until the others fit into `bytesMax`. */
+function withoutLong(changes: readonly Reply[], bytesMax: number): Reply[] {
+  const lengthOf = (change: Reply) => JSON.stringify(change).length
+  const order = changes.map((change, index) => ({ index, length: lengthOf(change) }))
+  order.sort((a, b) => b.length - a.length)
+  let bytes = order.reduce((sum, { length }) => sum + length, 0)
+  const omitted = new Set<number>()
+  for (const { index, length } of order) {
+    if (bytes <= bytesMax) break
+    omitted.add(index)
+    bytes -= length
+  }
+  return changes.map((change, index) => (omitted.has(index) ? withoutValue(change) : change))
+}
+
+const withoutValue = ({ value: _, valueBase64: __, ...rest }: Reply): Reply =>
+  rest['deleted'] === true ? rest : { ...rest, valueOmitted: true }
+
+/**
+ * Publishes changes when they are committed. The broker does not store them: a client that needs every change
+ * asks for `changes`, or lets JetStream store them.
+ */
+class FeedPublisher {
+  readonly #connection: NatsConnection
+  readonly #options: NatsGatewayOptions
+  #closed = false
+  #watch: Watch | null = null
+
+  constructor(connection: NatsConnection, options: NatsGatewayOptions) {
+    this.#connection = connection
+    this.#options = options
+    void this.#run()
+  }
+
+  async #run(): Promise<void> {
+    const { client, logger } = this.#options
+    /** The changes before these positions have reached the broker. Null: the feed begins at the present. */
+    let sent: Readonly<Record<string, number>> | null = null
+    let hasGap = false
+    while (!this.#closed) {
+      const watch: Watch = client.watch('', sent === null ? {} : { fromSeq: sent })
+      this.#watch = watch
+      try {
+        await watch.ready()
+        sent = watch.positions
+        if (hasGap) await this.#tellGap(sent)
+        hasGap = false
+        logger.info({ positions: sent }, 'changes are published from here on')
+        for (;;) {
+          const page = await watch.nextPage()
+          if (page.length === 0) return
+          this.#publish(page)
+          await this.#connection.flush() // a broker that reads slowly is waited for
+          sent = watch.positions
+        }
+      } catch (error) {
+        if (this.#closed) return
+        watch.close()
+        const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
+        if (isLost) sent = null
+        hasGap ||= isLost
+        logger.warn(
+          { err: error },
+          isLost ? 'the feed has a gap: it begins anew' : 'the feed waits, and goes on where it was',
+        )
+        await new Promise((resolve) => setTimeout(resolve, FEED_RETRY_MS))
+      }
+    }
+  }
+
+  /** Tells the subscribers that changes before these positions are missing. */
+  #tellGap(positions: Readonly<Record<string, number>>): Promise<void> {
+    const body = Buffer.from(JSON.stringify({ gap: true, positions }))
+    this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
+    return this.#connection.flush()
+  }
+
+  #publish(changes: readonly Change[]): void {
+    const { client, cluster } = this.#options
+    const places = new Map<string, number>()
+    for (const change of changes) {
+      const { chain, epoch, seq } = change
+      // JetStream drops a message whose id it knows. Other clusters may share the stream, and a seq may
+      // return after a reset of the chain, so both are part of the id.
+      const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
+      const place = places.get(entry) ?? 0
+      places.set(entry, place + 1)
+      const json = changeJson(change)
+      const [one = json] = withoutLong([json], payloadMax(this.#connection) - 1024)
+      const named = headers()
+      named.set('Nats-Msg-Id', `${entry}.${place}`)
+      this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(one)), {
+        headers: named,
+      })
+    }
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#watch?.close()
+  }
+}

@@ -1,0 +1,213 @@
+/** Requests of plain NATS clients and their answers, in JSON. */
+import { isUtf8 } from 'node:buffer'
+import type { Bytes, Client, ConsistencyOption, StoredValue, WriteOutcome } from '../../client/index.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { changeJson, fromBase64, jsonBytes } from '../records/json-records.ts'
+
+type Json = Readonly<Record<string, unknown>>
+export type Reply = Record<string, unknown>
+
+/** Default and longest time for which `changes` waits for a change. */
+const WAIT_MS = 1_000
+const WAIT_MS_MAX = 30_000
+
+export interface Endpoint {
+  readonly describe: string
+  /** The fields that a request may have. It may have only one field of each inner list. */
+  readonly fields: readonly (string | readonly string[])[]
+  answer(client: Client, request: Json): Promise<Reply>
+}
+
+const KEY = ['key', 'keyBase64']
+const VALUE = ['value', 'valueBase64']
+
+/** Handlers by the last word of the subject. */
+export const ENDPOINTS: Readonly<Record<string, Endpoint>> = {
+  get: {
+    describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
+    fields: [[...KEY, 'keys'], 'consistency', 'timeoutMs'],
+    answer: async (client, request) => {
+      const how = { ...timeout(request), ...consistency(request) }
+      if (Array.isArray(request['keys'])) {
+        const keys = request['keys'].map((key: unknown) => text(key, 'keys'))
+        const values = await client.getMany(keys, how)
+        return { values: values.map((value, i) => ({ key: keys[i], ...stored(value) })) }
+      }
+      return stored(await client.get(bytes(request, 'key'), how))
+    },
+  },
+  put: {
+    describe:
+      '{key, value, ifAbsent?, ifPresent?, ifVersion?, expiresInMs?, keepExpiry?} -> {applied, version}',
+    fields: [KEY, VALUE, 'ifAbsent', 'ifPresent', 'ifVersion', 'expiresInMs', 'keepExpiry', 'timeoutMs'],
+    answer: async (client, request) =>
+      outcome(
+        await client.put(bytes(request, 'key'), bytes(request, 'value'), {
+          ...timeout(request),
+          ...pick(request, { ifAbsent: 'boolean', ifPresent: 'boolean', ifVersion: 'number' }),
+          ...pick(request, { expiresInMs: 'number', keepExpiry: 'boolean' }),
+        }),
+      ),
+  },
+  delete: {
+    describe: '{key, ifVersion?} -> {applied, version}',
+    fields: [KEY, 'ifVersion', 'timeoutMs'],
+    answer: async (client, request) =>
+      outcome(
+        await client.delete(bytes(request, 'key'), {
+          ...timeout(request),
+          ...pick(request, { ifVersion: 'number' }),
+        }),
+      ),
+  },
+  cas: {
+    describe:
+      '{key, expected: value or null, or expectedVersion, value or null: delete} -> {applied, version, current}',
+    fields: [
+      KEY,
+      ['expected', 'expectedBase64', 'expectedVersion'],
+      VALUE,
+      'expiresInMs',
+      'keepExpiry',
+      'timeoutMs',
+    ],
+    answer: async (client, request) => {
+      const version = request['expectedVersion']
+      const expected = typeof version === 'number' ? version : orNull(request, 'expected')
+      const how = { ...timeout(request), ...pick(request, { expiresInMs: 'number', keepExpiry: 'boolean' }) }
+      return outcome(
+        await client.compareAndSet(bytes(request, 'key'), expected, orNull(request, 'value'), how),
+      )
+    },
+  },
+  incr: {
+    describe: '{key, by?} -> {value}',
+    fields: [KEY, 'by', 'timeoutMs'],
+    answer: async (client, request) => {
+      const { by = 1 } = pick(request, { by: 'number' }) as { by?: number }
+      return { value: await client.increment(bytes(request, 'key'), by, timeout(request)) }
+    },
+  },
+  changes: {
+    describe: '{prefix?, from?: seq or positions of the last answer, waitMs?} -> {changes, positions}',
+    fields: [['prefix', 'prefixBase64'], 'from', 'waitMs'],
+    answer: changes,
+  },
+}
+
+/** Reads one page of the changefeed. A client that loses the answer asks again from the same positions. */
+async function changes(client: Client, request: Json): Promise<Reply> {
+  const from = request['from']
+  if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
+    throw bad('from is a seq, or the positions of an earlier answer')
+  const { waitMs = WAIT_MS } = pick(request, { waitMs: 'number' }) as { waitMs?: number }
+  const prefix = 'prefix' in request || 'prefixBase64' in request ? bytes(request, 'prefix') : ''
+  const watch = client.watch(
+    prefix,
+    from === undefined ? {} : { fromSeq: from as number | Record<string, number> },
+  )
+  let enough: NodeJS.Timeout | undefined
+  const waited = new Promise((resolve) => {
+    enough = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
+  })
+  // A gateway that is cut off must not say that nothing has changed. A scan asks every chain, or fails.
+  const reached = waited.then(() => client.scan({ prefix, pageSize: 1 }).next())
+  try {
+    const next = watch.ready().then(() => watch.nextPage())
+    await Promise.race([next, reached])
+    watch.close()
+    const page = await next
+    return { changes: page.map((change) => changeJson(change)), positions: watch.positions }
+  } finally {
+    clearTimeout(enough)
+    watch.close()
+  }
+}
+
+function stored(value: StoredValue | null): Reply {
+  if (value === null) return { found: false }
+  const { version, committed, expiresAt } = value
+  return {
+    found: true,
+    ...jsonBytes('value', value.value),
+    version,
+    committed,
+    ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
+  }
+}
+
+const outcome = (done: WriteOutcome): Reply =>
+  done.applied ? { applied: true, version: done.version } : { applied: false, current: stored(done.current) }
+
+const view = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)
+
+function bytes(request: Json, name: string): Bytes {
+  const base64 = request[`${name}Base64`]
+  if (base64 === undefined) return text(request[name], name)
+  const decoded = typeof base64 === 'string' ? fromBase64(base64) : null
+  if (decoded === null) throw bad(`${name}Base64 is not base64 with padding`)
+  return decoded
+}
+
+const orNull = (request: Json, name: string): Bytes | null =>
+  request[name] === null ? null : bytes(request, name)
+
+function text(value: unknown, name: string): string {
+  if (typeof value === 'string') return value
+  throw bad(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
+}
+
+/** Reads the fields that are there, and checks their types. */
+function pick<Name extends string>(
+  request: Json,
+  types: Readonly<Record<Name, 'number' | 'boolean'>>,
+): Partial<Record<Name, never>> {
+  const found: Record<string, unknown> = {}
+  for (const [name, type] of Object.entries(types)) {
+    const value = request[name]
+    if (value === undefined) continue
+    const fits = type === 'number' ? typeof value === 'number' : typeof value === 'boolean'
+    if (!fits) throw bad(`${name} is a ${type}`)
+    found[name] = value
+  }
+  return found as Partial<Record<Name, never>>
+}
+
+const timeout = (request: Json): { timeoutMs?: number } => pick(request, { timeoutMs: 'number' })
+
+const consistency = (request: Json): { consistency?: ConsistencyOption } =>
+  request['consistency'] === undefined ? {} : { consistency: request['consistency'] as ConsistencyOption }
+
+const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
+
+/**
+ * Reads a request. It refuses a field that would be ignored, because a misspelt condition must not become a
+ * write without a condition.
+ *
+ * @throws {StoreError} `BAD_ARGUMENT`.
+ */
+export function parseRequest({ fields }: Endpoint, data: Uint8Array): Json {
+  const request = parseObject(data)
+  const known = fields.flat()
+  const unknown = Object.keys(request).find((name) => !known.includes(name))
+  if (unknown !== undefined)
+    throw bad(`there is no field ${JSON.stringify(unknown.slice(0, 64))}; use any of ${known.join(', ')}`)
+  for (const choice of fields) {
+    const given = typeof choice === 'string' ? [] : choice.filter((name) => name in request)
+    if (given.length > 1) throw bad(`give only one of ${given.join(' and ')}`)
+  }
+  return request
+}
+
+/** Reads a JSON object; an empty message counts as an empty one. */
+function parseObject(data: Uint8Array): Json {
+  if (data.length === 0) return {}
+  if (!isUtf8(data)) throw bad('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
+  try {
+    const request: unknown = JSON.parse(view(data).toString('utf8'))
+    if (typeof request === 'object' && request !== null && !Array.isArray(request)) return request as Json
+  } catch {
+    // Said below.
+  }
+  throw bad('the request is a JSON object, for example {"key":"greeting"}')
+}

@@ -1,0 +1,38 @@
+/** Shows keys, values and changes in JSON, as the commands and the NATS gateway do. */
+import { isUtf8 } from 'node:buffer'
+import type { Change } from '../../client/index.ts'
+
+/** `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
+export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
+  const { buffer, byteOffset, byteLength } = bytes
+  const view = Buffer.from(buffer, byteOffset, byteLength)
+  return isUtf8(view) ? { [name]: view.toString('utf8') } : { [`${name}Base64`]: view.toString('base64') }
+}
+
+/** Decodes base64 strictly. Node skips wrong characters, and a damaged value would be stored. */
+export function fromBase64(text: string): Buffer | null {
+  // A pattern that repeats a group would overflow the stack for a large value.
+  return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? Buffer.from(text, 'base64') : null
+}
+
+/** Whether nothing but the time to live of a hash, or of another collection, has changed. */
+export const isNewExpiry = ({ type, field }: Change): boolean =>
+  type !== null && type !== 'string' && field === null
+
+export function changeJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
+  const { chain, seq, keyBytes, fieldBytes, type, value, snapshot, expiresAt } = change
+  return {
+    chain,
+    seq,
+    ...jsonBytes('key', keyBytes),
+    ...(type === null || type === 'string' ? {} : { type }),
+    ...(fieldBytes === null ? {} : jsonBytes('field', fieldBytes)),
+    ...(value === null
+      ? { deleted: true }
+      : keysOnly || isNewExpiry(change)
+        ? {}
+        : jsonBytes('value', value)),
+    ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
+    ...(snapshot ? { snapshot } : {}),
+  }
+}

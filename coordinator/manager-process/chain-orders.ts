@@ -1,0 +1,61 @@
+/** Orders chains to be added or removed, and slots to be moved. The manager carries it out. */
+import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
+import { type ClusterOptions, isWanted } from '../../protocol/cluster.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { chainPath, PATHS, slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
+import { evenSlots } from '../manager/even-slots.ts'
+import { chainIds } from '../manager/placement.ts'
+import type { SlotOrder } from '../manager/view.ts'
+import { type ChainZnode, readChain } from './chain-znode.ts'
+import { changeCluster } from './cluster-znode.ts'
+
+export const slotOrderStep = (order: Omit<SlotOrder, 'name'>): MultiStep => ({
+  type: 'create',
+  path: slotOrderPath('order-'),
+  data: slotOrderToJson(order),
+  sequential: true,
+})
+
+/**
+ * Orders that the cluster has `count` chains with equally many slots. It is one transaction, so whoever gives
+ * the order may end at any time.
+ *
+ * @returns the chains that the cluster is to have.
+ */
+export async function orderChains(client: CoordinatorClient, count: number): Promise<ChainId[]> {
+  await client.ensurePath(PATHS.slotOrders)
+  let chosen: ChainId[] = []
+  await changeCluster(client, async (options, steps) => {
+    const read = await Promise.all(chainIds(options.chainCount).map((chain) => readChain(client, chain)))
+    const znodes = new Map(read.flatMap((znode) => (znode === null ? [] : [[znode.chain, znode]])))
+    chosen = chooseChains(options, znodes, count)
+    for (const chain of chosen) {
+      const version = znodes.get(chain)?.dataVersion
+      // The manager may be about to remove a chain that is wanted again.
+      if (version !== undefined && !isWanted(options, chain))
+        steps.push({ type: 'check', path: chainPath(chain), version })
+    }
+    steps.push(
+      ...evenSlots(new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []]))).map(
+        slotOrderStep,
+      ),
+    )
+    const chainCount = new Set([...chainIds(options.chainCount), ...chosen]).size
+    return { chainCount, unwantedChains: chainIds(chainCount).filter((chain) => !chosen.includes(chain)) }
+  })
+  return chosen
+}
+
+/**
+ * Keeps chains with slots before those without, and older ones before newer ones. New chains get new names.
+ */
+function chooseChains(
+  { chainCount }: ClusterOptions,
+  znodes: ReadonlyMap<string, ChainZnode>,
+  count: number,
+): ChainId[] {
+  const names = chainIds(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
+  const rank = (chain: ChainId) => (znodes.get(chain)?.config?.slots.length ? 0 : 1)
+  const best = [...names].sort((a, b) => rank(a) - rank(b)).slice(0, count)
+  return names.filter((chain) => best.includes(chain))
+}

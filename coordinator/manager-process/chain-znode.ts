@@ -1,0 +1,23 @@
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { type ChainConfig, configFromJson } from '../../protocol/chain-config.ts'
+import { chainPath } from '../../runtime/cluster-znodes.ts'
+
+export interface ChainZnode {
+  readonly chain: string
+  /** Null where the znode holds no configuration. */
+  readonly config: ChainConfig | null
+  /** dataVersion of the znode. */
+  readonly dataVersion: number
+}
+
+/** Null where there is no such chain. */
+export async function readChain(client: CoordinatorClient, chain: string): Promise<ChainZnode | null> {
+  try {
+    const { data, stat } = await client.getData(chainPath(chain))
+    return { chain, config: configFromJson(new TextDecoder().decode(data)), dataVersion: stat.version }
+  } catch (error) {
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  }
+}

@@ -1,0 +1,86 @@
+/** Reads and writes `/catenary/cluster`. Everything else that a manager writes rests on this znode. */
+import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+
+export interface FoundCluster {
+  readonly options: ClusterOptions
+  /** Version of the znode. Each write of the manager checks it. */
+  readonly version: number
+}
+
+/**
+ * @param onChange - called once, when the znode has changed or is gone. It is not called when a missing znode
+ * is created.
+ * @returns null where the znode is missing; `options` is null where it holds no cluster options.
+ */
+export async function readCluster(
+  client: CoordinatorClient,
+  onChange: () => void,
+): Promise<{ readonly options: ClusterOptions | null; readonly version: number } | null> {
+  try {
+    const { data, stat } = await client.getData(PATHS.cluster, { watch: onChange })
+    return { options: clusterOptionsFromJson(new TextDecoder().decode(data)), version: stat.version }
+  } catch (error) {
+    if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    return null
+  }
+}
+
+/**
+ * Writes the options of a new cluster. @returns false: another manager was faster, and the first one decides.
+ */
+export async function createCluster(client: CoordinatorClient, options: ClusterOptions): Promise<boolean> {
+  await ensureFolders(client)
+  try {
+    await client.create(PATHS.cluster, JSON.stringify(options))
+    return true
+  } catch (error) {
+    if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    return false
+  }
+}
+
+/** Creates the parents of the znodes that servers and managers write. */
+export async function ensureFolders(client: CoordinatorClient): Promise<void> {
+  const { servers, lives, chains, manager, drain, orders, slotOrders } = PATHS
+  for (const path of [servers, lives, chains, manager, drain, orders, slotOrders])
+    await client.ensurePath(path)
+}
+
+/**
+ * Changes the options of a cluster while it serves. Manager and servers watch the znode, so they follow at
+ * once. Fields that this version does not know stay as they are.
+ *
+ * @param change - computes the new values from the present ones. It may be called several times. What it
+ * adds to `more` is done in the same transaction.
+ * @returns the options that hold from now on.
+ */
+export async function changeCluster(
+  client: CoordinatorClient,
+  change: (
+    options: ClusterOptions,
+    more: MultiStep[],
+  ) => Partial<ClusterOptions> | Promise<Partial<ClusterOptions>>,
+): Promise<ClusterOptions> {
+  for (;;) {
+    await client.sync(PATHS.cluster)
+    const { data, stat } = await client.getData(PATHS.cluster)
+    const json = new TextDecoder().decode(data)
+    const options = clusterOptionsFromJson(json)
+    if (options === null) throw new Error(`${PATHS.cluster} holds no cluster options: correct it first`)
+    const more: MultiStep[] = []
+    const changed = { ...(await change(options, more)), revision: (options.revision ?? 0) + 1 }
+    try {
+      const next = JSON.stringify({ ...JSON.parse(json), ...changed })
+      await client.multi([
+        { type: 'setData', path: PATHS.cluster, data: next, version: stat.version },
+        ...more,
+      ])
+      return { ...options, ...changed }
+    } catch (error) {
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // somebody else has changed them meanwhile
+    }
+  }
+}

@@ -1,0 +1,469 @@
+/**
+ * The manager at work: it stands for election, mirrors the tree, lets the planner decide, and writes by
+ * compare-and-set. The chains do not depend on it for their safety: an old view, two leaders at once or a
+ * lost reply can only make a write fail (ARCHITECTURE §4).
+ */
+import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
+import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { asMillis } from '../../protocol/ids.ts'
+import { rangesText } from '../../protocol/slots.ts'
+import type { Acl } from '../../protocol/zookeeper/records.ts'
+import {
+  BALANCE_ORDER_PATH,
+  headOrderPath,
+  notesToJson,
+  PATHS,
+  resetPath,
+  slotOrderPath,
+  TREE,
+} from '../../runtime/cluster-znodes.ts'
+import type { ControlPorts } from '../../runtime/control-ports.ts'
+import type { PlannerLimits } from '../manager/limits.ts'
+import { plan } from '../manager/planner.ts'
+import { isAtRest } from '../manager/rest.ts'
+import {
+  type ChainNote,
+  newPlannerState,
+  type Plan,
+  type PlannerState,
+  type Proposal,
+  type SlotOrder,
+} from '../manager/view.ts'
+import { Candidacy } from './candidacy.ts'
+import { closeTree } from './close-tree.ts'
+import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
+import { Pace } from './pace.ts'
+import { stepsOf } from './proposal-steps.ts'
+import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
+import { ownPart, TreeMirror } from './tree-mirror.ts'
+
+export interface ManagerOptions {
+  /** Addresses of the ensemble's members. */
+  readonly coordinator: string | readonly string[]
+  /** Name of this manager, for logs and for its election znode. */
+  readonly name: string
+  /** The content for `/catenary/cluster`, if that znode does not exist yet. */
+  readonly options: Omit<ClusterOptions, 'clusterId'>
+  /** Limits other than the usual ones, for tests. */
+  readonly limits?: Partial<PlannerLimits>
+  /**
+   * The manager plans after every change. While time alone may bring something about, such as the end of a
+   * suspicion, a backoff or a grace period, it also plans this often. Default: 250.
+   */
+  readonly roundEveryMs?: number
+}
+
+interface ManagerPorts extends ControlPorts {
+  /** A name that no other cluster has or had. */
+  readonly newClusterId: () => string
+  /** The access list of the cluster's znodes; null: everybody may do everything. */
+  readonly treeAcl: readonly Acl[] | null
+}
+
+export interface ManagerStatus {
+  readonly name: string
+  readonly session: CoordinatorState
+  readonly leads: boolean
+  readonly cluster: ClusterOptions | null
+  /** The reasons why chains waited in the last round. */
+  readonly waiting: readonly ChainNote[]
+  /** Chains whose members share a zone although there are others. */
+  readonly misplaced: readonly ChainNote[]
+  /** The last configuration that this manager wrote. */
+  readonly lastChange: string | null
+  readonly changes: number
+}
+
+export interface Manager {
+  /** Gives the office up at once: the next candidate takes over. */
+  stop(): Promise<void>
+  status(): ManagerStatus
+}
+
+const ROUND_EVERY_MS = 250
+/**
+ * A manager that only waits for changes looks this many times less often, because it is told of each change.
+ */
+const REST_ROUNDS = 20
+
+/** Time before the next session, after one has led to another cluster. */
+const OTHER_CLUSTER_MS = 1000
+
+/** Number of refused znodes that a log line names. */
+const REFUSED_SHOWN = 10
+
+/** The condition that begins the next round. */
+type Until = 'time passes' | 'something changes'
+
+/** State that belongs to one session, and ends with it. */
+interface Term {
+  readonly candidacy: Candidacy
+  readonly mirror: TreeMirror
+  /** The cluster's options, as this session has last seen them. */
+  cluster: FoundCluster | null
+  isClusterStale: boolean
+  /** Whether the tree is as closed as it should be. */
+  isTreeClosed: boolean
+  /** The content of `/catenary/notes`, as far as this session knows; null: it does not know. */
+  notes: string | null
+  /** Set while this manager leads. */
+  office: { readonly electedAtMs: number; readonly state: PlannerState } | null
+}
+
+const DONE = Promise.resolve()
+
+export class ManagerLoop implements Manager {
+  readonly #options: ManagerOptions
+  readonly #ports: ManagerPorts
+  readonly #logger: ManagerPorts['logger']
+  #client: CoordinatorClient
+  readonly #done: Promise<void>
+  #term: Term | null = null
+  /** The cluster that this manager began with: it manages no other one, and founds no second one. */
+  #clusterId: string | null = null
+  readonly #pace: Pace
+  /** True: something may have changed that this session was not told of, because it was cut off or is new. */
+  #isBehind = true
+  #waiting: readonly ChainNote[] = []
+  #misplaced: readonly ChainNote[] = []
+  #lastChange: string | null = null
+  #problem: string | null = null
+  #changes = 0
+
+  constructor(options: ManagerOptions, ports: ManagerPorts) {
+    this.#options = options
+    this.#ports = ports
+    this.#logger = ports.logger
+    this.#pace = new Pace(ports.timers)
+    this.#client = this.#openSession()
+    // Coordinator errors end a round. Anything else is a bug, an invariant's violation above all.
+    this.#done = this.#run().catch(ports.onBug)
+  }
+
+  #openSession(): CoordinatorClient {
+    const client = this.#ports.openSession({
+      servers: this.#options.coordinator,
+      sessionTimeoutMs: this.#options.options.sessionTimeoutMs,
+      renewExpired: true,
+    })
+    client.onState((state) => {
+      if (client === this.#client) this.#onState(state)
+    })
+    return client
+  }
+
+  status(): ManagerStatus {
+    return {
+      name: this.#options.name,
+      session: this.#client.state,
+      leads: this.#client.state === 'connected' && this.#term?.office != null,
+      cluster: this.#term?.cluster?.options ?? null,
+      waiting: this.#waiting,
+      misplaced: this.#misplaced,
+      lastChange: this.#lastChange,
+      changes: this.#changes,
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#pace.stop()
+    await this.#client.close()
+    await this.#done
+  }
+
+  #onState(state: CoordinatorState): void {
+    if (state !== 'connected') this.#isBehind = true
+    if (state === 'expired') {
+      if (this.#term?.office) this.#logger.warn('the session expired: no longer the manager')
+      this.#term = null
+    }
+    this.#pace.wakeUp()
+  }
+
+  async #run(): Promise<void> {
+    const { roundEveryMs = ROUND_EVERY_MS } = this.#options
+    while (!this.#pace.isStopped) {
+      const until = await this.#tryRound()
+      await this.#pace.untilNextRound(until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
+    }
+  }
+
+  async #tryRound(): Promise<Until> {
+    if (this.#client.state !== 'connected') return 'something changes'
+    try {
+      return await this.#round()
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error
+      if (error.code === 'NO_AUTH')
+        this.#complain(
+          `the coordinators refuse it: ${error.message}. Whoever created that znode gave it to others: start this manager with the cluster's --secret-file`,
+        )
+      if (error.code === 'QUOTA_EXCEEDED') await this.#onQuotaExceeded(error)
+      this.#logger.debug({ error: error.message }, 'the round was cut short')
+      return 'time passes'
+    }
+  }
+
+  /** This can happen even before the election: a candidate is a znode, too. */
+  async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
+    const { treeAcl } = this.#ports
+    if (treeAcl === null)
+      return this.#complain(`the coordinators refuse it: ${message}. Delete the quota of /catenary`)
+    try {
+      await this.#guardQuota(treeAcl)
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error // the next round meets the quota again
+    }
+  }
+
+  async #round(): Promise<Until> {
+    this.#pace.isUrgent = false
+    this.#term ??= this.#newTerm()
+    const term = this.#term
+    const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
+    if (!cluster) return 'time passes'
+    if (term !== this.#term) return 'time passes'
+    if (!term.candidacy.leads()) {
+      if (term.office) this.#logger.warn('another candidate leads: no longer the manager')
+      term.office = null
+      term.notes = null
+      this.#waiting = []
+      this.#misplaced = []
+      return 'something changes' // the candidate before this one is watched
+    }
+    if (!term.office) {
+      // What the last manager wrote may not have reached this member yet.
+      this.#isBehind = true
+      const state = newPlannerState(this.#options.limits)
+      term.office = { electedAtMs: this.#ports.timers.nowMs(), state }
+      this.#logger.info({ name: this.#options.name }, 'elected: this is the manager now')
+    }
+    await this.#closeTree(term)
+    return await this.#planAndWrite(term, term.office, cluster)
+  }
+
+  /** Runs once a term: closes the znodes that were open before there was a secret. */
+  async #closeTree(term: Term): Promise<void> {
+    const { treeAcl } = this.#ports
+    if (term.isTreeClosed || treeAcl === null) return
+    const { closed, refused } = await closeTree(this.#client, TREE, treeAcl)
+    await this.#guardQuota(treeAcl)
+    term.isTreeClosed = true
+    if (closed > 0)
+      this.#logger.warn(
+        { znodes: closed },
+        `${closed} znodes below /catenary were open to others: from now on only who has the cluster's secret may read or write them`,
+      )
+    if (refused.length > 0)
+      this.#logger.error(
+        { znodes: refused.slice(0, REFUSED_SHOWN) },
+        `${refused.length} znodes below /catenary have access lists that keep the cluster out: correct or delete them`,
+      )
+  }
+
+  async #guardQuota(treeAcl: readonly Acl[]): Promise<void> {
+    const { isGuarded, deleted } = await guardQuota(this.#client, treeAcl)
+    if (deleted.length > 0)
+      this.#logger.warn(
+        { znodes: deleted },
+        `somebody had set a quota on /catenary, which could stop the cluster: it has been deleted from ${CLUSTER_QUOTA}`,
+      )
+    if (!isGuarded)
+      this.#complain(
+        `${CLUSTER_QUOTA} is not the cluster's: whoever has it can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
+      )
+  }
+
+  #newTerm(): Term {
+    const [client, onChange] = [this.#client, this.#pace.wakeUp]
+    const mirror = new TreeMirror(client, onChange)
+    const candidacy = new Candidacy({ client, name: this.#options.name, onChange, onBug: this.#ports.onBug })
+    return {
+      ...{ candidacy, mirror, cluster: null, isClusterStale: true },
+      ...{ isTreeClosed: false, notes: null, office: null },
+    }
+  }
+
+  /**
+   * Reads the options of the cluster, or writes them if nobody has. A manager that has had a cluster founds
+   * no other one: if its coordinators come back empty, servers that have just been started would get the
+   * chains while the servers with the data are still on their way.
+   */
+  async #findCluster(term: Term): Promise<FoundCluster | null> {
+    let hasChanged = false // perhaps while the rest of this is under way
+    const found = await readCluster(this.#client, () => {
+      hasChanged = true
+      term.isClusterStale = true
+      this.#pace.wakeUp()
+    })
+    const known = this.#clusterId
+    if (found === null) {
+      if (known === null) return await this.#createCluster(term)
+      this.#complain(
+        `${PATHS.cluster} is gone, and this manager has managed cluster "${known}": it changes nothing until that is back. For a new cluster, restart this manager`,
+      )
+      return null
+    }
+    // What this session has seen before stays in force while somebody corrects the znode.
+    const options = found.options ?? term.cluster?.options
+    if (found.options === null)
+      this.#complain(`${PATHS.cluster} holds no cluster options; correct or delete it`)
+    if (options === undefined) return null
+    // An operator may write the tree anew while a session lasts. A new session may be one with other
+    // coordinators.
+    const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
+    if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
+    await ensureFolders(this.#client)
+    this.#clusterId = options.clusterId
+    term.cluster = { options, version: found.version }
+    term.isClusterStale = hasChanged
+    return term.cluster
+  }
+
+  async #createCluster(term: Term): Promise<FoundCluster | null> {
+    const mine: ClusterOptions = { clusterId: this.#ports.newClusterId(), ...this.#options.options }
+    if (await createCluster(this.#client, mine))
+      this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
+    return await this.#findCluster(term)
+  }
+
+  /**
+   * Nothing was written there. The next session may find the coordinators of our own cluster at another
+   * address.
+   */
+  async #leaveOtherCluster(known: string, other: string): Promise<null> {
+    this.#complain(
+      `the coordinators serve cluster "${other}", and this manager has managed cluster "${known}": it does nothing there. To manage that one, restart this manager`,
+    )
+    await this.#client.close()
+    await this.#pace.pause(OTHER_CLUSTER_MS)
+    this.#term = null
+    if (!this.#pace.isStopped) this.#client = this.#openSession()
+    return null
+  }
+
+  async #planAndWrite(
+    term: Term,
+    office: NonNullable<Term['office']>,
+    cluster: FoundCluster,
+  ): Promise<Until> {
+    await this.#catchUp()
+    const tree = ownPart(await term.mirror.refresh(), cluster.options)
+    // The session may have ended while this was read: then somebody else is in office.
+    if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
+    const nowMs = asMillis(this.#ports.timers.nowMs())
+    const view = { ...tree, options: cluster.options, nowMs, electedAtMs: asMillis(office.electedAtMs) }
+    const next = plan(view, office.state)
+    this.#tell(next)
+    this.#pace.isUrgent =
+      next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
+    // All at once: requests are pipelined, and the chains do not depend on each other.
+    await Promise.all([
+      ...next.proposals.map((proposal) => this.#write(proposal, cluster)),
+      ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
+      ...next.doneOrders.map((order) => this.#endOrder(order)),
+      ...next.endedMoves.map((ended) => this.#endMove(ended)),
+      next.isBalanced ? this.#endBalance() : DONE,
+      this.#writeNotes(term, [...next.waiting, ...next.misplaced]),
+    ])
+    return isAtRest(view, office.state, next) && !term.mirror.isStale ? 'something changes' : 'time passes'
+  }
+
+  /**
+   * After an outage, a session hears of missed changes only some time after it is connected again. Until then
+   * the whole copy of the tree looks clean, however old it is. Not everything is written by compare-and-set
+   * on what it was planned from: a chain could be created with members that are long gone. The missed events
+   * come before the reply to a `sync`, which also brings a coordinator up to date.
+   */
+  async #catchUp(): Promise<void> {
+    while (this.#isBehind) {
+      this.#isBehind = false
+      try {
+        await this.#client.sync(PATHS.chains)
+      } catch (error) {
+        this.#isBehind = true
+        throw error
+      }
+    }
+  }
+
+  async #write(proposal: Proposal, cluster: FoundCluster): Promise<void> {
+    const { chain, config, step, reason } = proposal
+    try {
+      await this.#client.multi(stepsOf(proposal, cluster))
+    } catch (error) {
+      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
+      this.#logger.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
+      return
+    }
+    this.#changes += 1
+    this.#lastChange = reason
+    const members = config.members.map(
+      ({ server, serving, leaving }) => `${server}${serving ? '' : '*'}${leaving ? '-' : ''}`,
+    )
+    const fields = { chain, epoch: config.epoch, step, members, joining: config.joining?.server ?? null }
+    if (step === 'reset') this.#logger.error(fields, reason)
+    else this.#logger.info(fields, reason)
+  }
+
+  /**
+   * Writes notes for operators and their tools, which do not know who the manager is, and do not have its
+   * log.
+   */
+  async #writeNotes(term: Term, notes: readonly ChainNote[]): Promise<void> {
+    const json = notesToJson(notes)
+    if (json === term.notes) return
+    term.notes = null
+    try {
+      await this.#client.setData(PATHS.notes, json)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+      await this.#client.create(PATHS.notes, json)
+    }
+    term.notes = json
+  }
+
+  async #refuseReset({ chain, reason }: ChainNote): Promise<void> {
+    this.#logger.error({ chain }, `refused: ${reason}`)
+    await this.#delete(resetPath(chain))
+  }
+
+  async #endMove({ chain, reason }: ChainNote): Promise<void> {
+    this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
+    await this.#delete(headOrderPath(chain))
+  }
+
+  async #endOrder({ name, to, slots }: SlotOrder): Promise<void> {
+    this.#logger.info({ chain: to }, `the order to move slots ${rangesText(slots)} to ${to} has ended`)
+    await this.#delete(slotOrderPath(name))
+  }
+
+  async #endBalance(): Promise<void> {
+    this.#logger.info('the work of the servers is as even as it can be')
+    await this.#delete(BALANCE_ORDER_PATH)
+  }
+
+  async #delete(path: string): Promise<void> {
+    try {
+      await this.#client.delete(path)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    }
+  }
+
+  /** Logs a problem once, not four times a second. */
+  #complain(problem: string): void {
+    if (problem !== this.#problem) this.#logger.error(problem)
+    this.#problem = problem
+  }
+
+  /** Logs each new reason once, not four times a second. */
+  #tell({ waiting, misplaced }: Pick<Plan, 'waiting' | 'misplaced'>): void {
+    const told = new Set([...this.#waiting, ...this.#misplaced].map(({ reason }) => reason))
+    for (const { chain, reason } of [...waiting, ...misplaced])
+      if (!told.has(reason)) this.#logger.warn({ chain }, reason)
+    this.#waiting = waiting
+    this.#misplaced = misplaced
+  }
+}

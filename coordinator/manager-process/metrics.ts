@@ -1,0 +1,38 @@
+/** The metrics of a manager, in a process of its own or in that of a coordinator. */
+
+import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import type { ManagerStatus } from './manager-loop.ts'
+
+export interface ManagerSight {
+  /** Null: there is no manager in this process. */
+  readonly manager: ManagerStatus | null
+}
+
+/** A number of the manager; null if there is none. */
+const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
+  gauge(name, help, ({ manager }: ManagerSight) => (manager === null ? null : value(manager)))
+
+export const MANAGER_FAMILIES: readonly Family<ManagerSight>[] = [
+  gaugeOf('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
+  gaugeOf('catenary_manager_connected', '1 while it has a session with the coordinators', ({ session }) =>
+    session === 'connected' ? 1 : 0,
+  ),
+  counter(
+    'catenary_manager_changes_total',
+    'Configurations that it has written',
+    ({ manager }) => manager?.changes ?? null,
+  ),
+  gaugeOf(
+    'catenary_manager_waiting_chains',
+    'Chains that the manager cannot repair; /status says what they need',
+    ({ waiting }) => new Set(waiting.map(({ chain }) => chain)).size,
+  ),
+  gaugeOf(
+    'catenary_manager_misplaced_chains',
+    'Chains whose members share a zone although servers in others run; /status says which',
+    ({ misplaced }) => misplaced.length,
+  ),
+]
+
+export const managerMetrics = (look: () => ManagerSight): MetricPage<ManagerSight> =>
+  new MetricPage(MANAGER_FAMILIES, look)

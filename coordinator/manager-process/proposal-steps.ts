@@ -1,0 +1,28 @@
+import type { MultiStep } from '../../client/coordinator/api.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { chainPath, PATHS, resetPath, syncedPath } from '../../runtime/cluster-znodes.ts'
+import type { Proposal } from '../manager/view.ts'
+import type { FoundCluster } from './cluster-znode.ts'
+
+/** Returns the transaction that writes a proposal. It fails if a configuration has changed meanwhile. */
+export function stepsOf(proposal: Proposal, { options, version }: FoundCluster): MultiStep[] {
+  const { chain, config, expectedVersion, pair, step, reason } = proposal
+  const path = chainPath(chain)
+  // The reason is for people who read the znode, and for the log of the chain's head. A configuration is
+  // read without it.
+  const textOf = (one: ChainConfig) => JSON.stringify({ ...one, clusterId: options.clusterId, reason })
+  const json = textOf(config)
+  // A version alone proves little: the same chain may have reached the same number in a tree that was made
+  // anew.
+  const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
+  if (expectedVersion === -1)
+    steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })
+  else steps.push({ type: 'setData', path, data: json, version: expectedVersion })
+  if (pair !== undefined) {
+    const { chain: other, expectedVersion: known } = pair
+    steps.push({ type: 'setData', path: chainPath(other), data: textOf(pair.config), version: known })
+  }
+  // The order is deleted in the same transaction: it must not be obeyed twice.
+  if (step === 'reset') steps.push({ type: 'delete', path: resetPath(chain) })
+  return steps
+}

@@ -1,0 +1,306 @@
+/**
+ * The manager's copy of the tree. Each znode is read once, with a watch, and again only after the watch has
+ * fired.
+ *
+ * The order of reading makes the copy safe to plan from: configurations, then servers, then the rest. The
+ * coordinator delivers a watch event before any reply that reflects a later state. So once the configurations
+ * have been read, every server that changed before them is known to have changed, and is read anew. A view of
+ * the servers that is older than the configurations would show a member that was admitted a moment ago as
+ * dead:
+ * 1. The copy of the servers is made; n4 is not registered.
+ * 2. n4 registers, joins, and becomes the tail, perhaps through another manager.
+ * 3. The configuration is read, with n4 in it, and its version is current: the compare-and-set that drops n4
+ *    would succeed.
+ */
+import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import {
+  chainFromJson,
+  chainPath,
+  drainFromData,
+  drainPath,
+  ordersFromData,
+  ownerFromJson,
+  PATHS,
+  registrationFromJson,
+  reportFromJson,
+  resetFromJson,
+  resetPath,
+  serverPath,
+  slotOrderFromJson,
+  slotOrderPath,
+  syncedPath,
+} from '../../runtime/cluster-znodes.ts'
+import type { ChainView, DrainOrder, ManagerView, Orders, SlotOrder } from '../manager/view.ts'
+
+type TreeView = Pick<ManagerView, 'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'slotOrders'>
+
+interface Cell<Value> {
+  value: Value | null
+  /** Changed since it was read, or never read. */
+  dirty: boolean
+}
+
+const decoder = new TextDecoder()
+
+/** A mirror belongs to one session, because its watches do. */
+export class TreeMirror {
+  readonly #client: CoordinatorClient
+  readonly #onChange: () => void
+  readonly #data = new Map<string, Cell<Znode>>()
+  readonly #children = new Map<string, Cell<readonly string[]>>()
+  /** The parsed content of each znode. Mostly one znode has changed, and all others are as they were. */
+  readonly #said = new WeakMap<Znode, unknown>()
+  /** zxid of the last change in which a server came or went; null: it has to be read. */
+  #lastMoveZxid: number | null = null
+  /** The result of the last refresh. */
+  #view: TreeView | null = null
+
+  constructor(client: CoordinatorClient, onChange: () => void) {
+    this.#client = client
+    this.#onChange = onChange
+  }
+
+  /**
+   * Brings the copy up to date.
+   *
+   * @throws {CoordinatorError} the connection broke: what was read stays, the rest is read the next time.
+   */
+  async refresh(): Promise<TreeView> {
+    if (this.#view === null || this.isStale) {
+      // If this is cut short, the part that was read counts as clean, and the old view lacks it.
+      this.#view = null
+      this.#view = await this.#readTree()
+    }
+    return this.#view
+  }
+
+  /**
+   * Whether something has changed since it was read. A znode that was missing also counts, because nobody
+   * tells when it is created.
+   */
+  get isStale(): boolean {
+    for (const { dirty } of this.#data.values()) if (dirty) return true
+    for (const { dirty } of this.#children.values()) if (dirty) return true
+    return false
+  }
+
+  async #readTree(): Promise<TreeView> {
+    const chainIds = (await this.#list(PATHS.chains)).map(asChainId)
+    const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
+    const { servers, silent } = await this.#readServers()
+    const [drains, orders, slotOrders, ...reports] = await Promise.all([
+      this.#readDrains(),
+      this.#readOrders(),
+      this.#readSlotOrders(),
+      ...chainIds.map((chain) => this.#readReports(chain)),
+    ])
+    const chains = new Map<ChainId, ChainView>()
+    for (const [i, chain] of chainIds.entries()) {
+      const head = heads[i]
+      if (head) chains.set(chain, { ...head, reports: reports[i] ?? [] })
+    }
+    this.#forgetExcept(chainIds, { servers, drains, slotOrders })
+    return { chains, servers, drains, orders, silent, slotOrders }
+  }
+
+  async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
+    const [config, reset] = await Promise.all([
+      this.#read(chainPath(chain)),
+      this.#read(resetPath(chain), 'also when missing'),
+    ])
+    if (!config) return null // deleted since the list was made
+    return {
+      ...this.#saidBy(config, (json) => ({ config: chainFromJson(chain, json), owner: ownerFromJson(json) })),
+      dataVersion: config.stat.version,
+      reset: reset ? this.#saidBy(reset, resetFromJson) : null,
+    }
+  }
+
+  async #readServers(): Promise<{ servers: Map<ServerId, ServerRegistration>; silent: Set<ServerId> }> {
+    if (cellOf(this.#children, PATHS.servers).dirty) this.#lastMoveZxid = null
+    const ids = await this.#list(PATHS.servers)
+    this.#lastMoveZxid ??= (await this.#client.exists(PATHS.servers))?.pzxid ?? null
+    const znodes = await Promise.all(ids.map((id) => this.#read(serverPath(id))))
+    const servers = new Map<ServerId, ServerRegistration>()
+    const silent = new Set<ServerId>()
+    for (const [i, id] of ids.entries()) {
+      const znode = znodes[i]
+      const registration = znode ? this.#saidBy(znode, registrationFromJson) : null
+      // A registration under another server's name does not count: that server would be counted twice.
+      if (registration?.server !== id) continue
+      servers.set(registration.server, registration)
+      if (znode && znode.stat.mzxid < (this.#lastMoveZxid ?? 0)) silent.add(registration.server)
+    }
+    return { servers, silent }
+  }
+
+  async #readDrains(): Promise<Map<ServerId, DrainOrder>> {
+    const ids = await this.#list(PATHS.drain)
+    const znodes = await Promise.all(ids.map((id) => this.#read(drainPath(id))))
+    return new Map(
+      ids.map((id, i) => {
+        const znode = znodes[i]
+        return [asServerId(id), znode ? this.#saidBy(znode, drainFromData) : 'once-replaced']
+      }),
+    )
+  }
+
+  async #readSlotOrders(): Promise<SlotOrder[]> {
+    const names = await this.#list(PATHS.slotOrders)
+    const znodes = await Promise.all(names.map((name) => this.#read(slotOrderPath(name))))
+    return names.flatMap((name, i) => {
+      const znode = znodes[i]
+      return (znode && this.#saidBy(znode, (json) => slotOrderFromJson(name, json))) ?? []
+    })
+  }
+
+  async #readOrders(): Promise<Orders> {
+    const names = await this.#list(PATHS.orders)
+    const znodes = await Promise.all(names.map((name) => this.#read(`${PATHS.orders}/${name}`)))
+    return ordersFromData(
+      new Map(names.flatMap((name, i) => [[name, decoder.decode(znodes[i]?.data)] as const])),
+    )
+  }
+
+  async #readReports(chain: ChainId): Promise<ReplicaReport[]> {
+    const path = syncedPath(chain)
+    const ids = await this.#list(path)
+    const znodes = await Promise.all(ids.map((id) => this.#read(`${path}/${id}`)))
+    return znodes
+      .map((znode) => (znode ? this.#saidBy(znode, reportFromJson) : null))
+      .filter((report) => report !== null)
+  }
+
+  /** Parses a znode once. Each znode is parsed in one way only. */
+  #saidBy<Value>(znode: Znode, read: (json: string) => Value): Value {
+    const known = this.#said.get(znode)
+    if (known !== undefined) return known as Value
+    const said = read(decoder.decode(znode.data))
+    this.#said.set(znode, said)
+    return said
+  }
+
+  /**
+   * The names of the children, in byte order. Creates the parent where it is missing, but not the parent's
+   * parent: that was deleted.
+   */
+  async #list(path: string): Promise<readonly string[]> {
+    const cell = cellOf(this.#children, path)
+    if (!cell.dirty) return cell.value ?? []
+    const names = await this.#fill(cell, async (watch) => {
+      for (;;) {
+        try {
+          return [...(await this.#client.getChildren(path, { watch }))].sort()
+        } catch (error) {
+          if (!isCoordinatorError(error, 'NO_NODE')) throw error
+        }
+        if (await this.#cannotMake(path)) {
+          cell.dirty = true
+          return null
+        }
+      }
+    })
+    return names ?? []
+  }
+
+  async #cannotMake(path: string): Promise<boolean> {
+    try {
+      await this.#client.create(path, null)
+    } catch (error) {
+      if (isCoordinatorError(error, 'NO_NODE')) return true
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    }
+    return false
+  }
+
+  /**
+   * Reads a znode. A missing one is read again each time, because nothing watches it, unless its creation is
+   * watched.
+   */
+  async #read(
+    path: string,
+    watched: 'while present' | 'also when missing' = 'while present',
+  ): Promise<Znode | null> {
+    const cell = cellOf(this.#data, path)
+    if (!cell.dirty) return cell.value
+    return this.#fill(cell, async (watch) => {
+      for (;;) {
+        try {
+          return await this.#client.getData(path, { watch })
+        } catch (error) {
+          if (!isCoordinatorError(error, 'NO_NODE')) throw error
+        }
+        if (watched === 'while present') {
+          cell.dirty = true
+          return null
+        }
+        if ((await this.#client.exists(path, { watch })) === null) return null
+      }
+    })
+  }
+
+  async #fill<Value>(
+    cell: Cell<Value>,
+    read: (watch: () => void) => Promise<Value | null>,
+  ): Promise<Value | null> {
+    // The cell counts as clean from before the request on: an event may come in the same packet as the reply,
+    // and would be forgotten otherwise.
+    cell.dirty = false
+    try {
+      cell.value = await read(() => {
+        cell.dirty = true
+        this.#onChange()
+      })
+      return cell.value
+    } catch (error) {
+      cell.dirty = true
+      throw error
+    }
+  }
+
+  #forgetExcept(
+    chains: readonly ChainId[],
+    { servers, drains, slotOrders = [] }: Pick<TreeView, 'servers' | 'drains' | 'slotOrders'>,
+  ): void {
+    const keptChains = new Set<string>(chains)
+    const isKept = (path: string) => {
+      const [, , kind, id = '', , server] = path.split('/')
+      if (kind === 'servers') return id === '' || servers.has(asServerId(id))
+      if (kind === 'slots') return id === '' || slotOrders.some(({ name }) => name === id)
+      if (kind === 'orders')
+        return id === '' || this.#children.get(PATHS.orders)?.value?.includes(id) === true
+      if (kind === 'drain') return id === '' || drains.has(asServerId(id))
+      if (kind !== 'chains' || id === '') return true
+      if (!keptChains.has(id)) return false
+      return server === undefined || cellOf(this.#children, syncedPath(id)).value?.includes(server) === true
+    }
+    for (const cells of [this.#data, this.#children]) {
+      for (const path of cells.keys()) if (!isKept(path)) cells.delete(path)
+    }
+  }
+}
+
+/**
+ * Hides the configurations of another cluster, so that the manager leaves their znodes alone. Otherwise:
+ * 1. Coordinators come back empty, and their manager founds a new cluster.
+ * 2. An operator recovers the old cluster, which writes its chains first and its options last.
+ * 3. In between, the manager changes those chains in the name of the new cluster. No server obeys them then,
+ *    and a recovery that is repeated gives the same epoch to another configuration.
+ */
+export function ownPart(tree: TreeView, { clusterId, replaced }: ClusterOptions): TreeView {
+  const chains = new Map(tree.chains)
+  for (const [chain, view] of chains)
+    if (![clusterId, replaced].includes(view.owner ?? clusterId)) chains.set(chain, { ...view, config: null })
+  return { ...tree, chains }
+}
+
+function cellOf<Value>(cells: Map<string, Cell<Value>>, path: string): Cell<Value> {
+  const known = cells.get(path)
+  if (known) return known
+  const cell: Cell<Value> = { value: null, dirty: true }
+  cells.set(path, cell)
+  return cell
+}

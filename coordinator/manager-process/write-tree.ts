@@ -1,0 +1,88 @@
+/** Restores the cluster's tree in coordinators that have lost it, wholly or in part. */
+import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
+import { chainPath, PATHS, syncedPath } from '../../runtime/cluster-znodes.ts'
+import { type ChainZnode, readChain } from './chain-znode.ts'
+import { ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
+
+/** Number of chains in one transaction, which has to fit into a packet. */
+const CHAINS_AT_ONCE = 100
+
+/** The known part of the lost tree. It may be old. */
+export interface Kept {
+  readonly options: ClusterOptions
+  readonly configurations: readonly ChainConfig[]
+}
+
+/** The present content of the tree, whatever cluster it belongs to. */
+interface OldTree {
+  readonly cluster: FoundCluster | null
+  readonly chains: readonly ChainZnode[]
+}
+
+export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
+  await ensureFolders(client)
+  await client.sync(PATHS.cluster)
+  const found = await readCluster(client, () => {})
+  const names = await client.getChildren(PATHS.chains)
+  const chains = await Promise.all(names.map((chain) => readChain(client, chain)))
+  if (found !== null && found.options === null)
+    throw new Error(`${PATHS.cluster} holds no cluster options: delete it, and repeat`)
+  return {
+    cluster: found?.options == null ? null : { options: found.options, version: found.version },
+    chains: chains.filter((chain) => chain !== null),
+  }
+}
+
+/**
+ * Writes the chains first and the cluster's options last: no server registers before the options name its
+ * cluster, so no manager acts on half of a tree. An interrupted run can be repeated. No configuration
+ * replaces a newer one.
+ *
+ * @returns the chains that were written.
+ */
+export async function writeTree(
+  client: CoordinatorClient,
+  old: OldTree,
+  { options, configurations }: Kept,
+): Promise<readonly ChainConfig[]> {
+  const { clusterId } = options
+  const isOurs = old.cluster?.options.clusterId === clusterId
+  const written = configurations.filter(({ chain, epoch }) => {
+    const there = old.chains.find((one) => one.chain === chain)
+    return !(isOurs && there?.config != null && there.config.epoch >= epoch)
+  })
+  const steps = (config: ChainConfig): MultiStep[] => {
+    const path = chainPath(config.chain)
+    const data = JSON.stringify({ ...config, clusterId, reason: 'recovered from the data servers' })
+    const there = old.chains.find(({ chain }) => chain === config.chain)
+    if (there !== undefined) return [{ type: 'setData', path, data, version: there.dataVersion }]
+    return [
+      { type: 'create', path, data },
+      { type: 'create', path: syncedPath(config.chain), data: null },
+    ]
+  }
+  for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
+    await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(steps))
+  const present = old.cluster?.options
+  // The coordinators may have forgotten what an operator has changed last.
+  if (isOurs && newestOptions([present ?? options, options]) === present) return written
+  const identity = isOurs ? { generation: present?.generation, replaced: present?.replaced } : {}
+  const replaced = isOurs ? undefined : present?.clusterId
+  const data = JSON.stringify({ ...options, ...identity, ...(replaced !== undefined && { replaced }) })
+  if (old.cluster !== null) {
+    await client.setData(PATHS.cluster, data, old.cluster.version)
+    return written
+  }
+  try {
+    await client.create(PATHS.cluster, data)
+    return written
+  } catch (error) {
+    if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    // The manager of new coordinators founds a cluster as soon as it leads, and has just done so. That
+    // cluster has nothing yet.
+    return writeTree(client, await readOldTree(client), { options, configurations })
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * Everything that a coordinator process consists of: the member itself, a manager that may be elected, and
+ * the http door.
+ */
+
+import type { Logger } from 'pino'
+import { addressText } from '../../protocol/address.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { checkNodeName } from '../../protocol/transport.ts'
+import { openHttpDoor } from '../../runtime/http/listener.ts'
+import { nodeControlPorts, type SessionAccess } from '../../runtime/node-control-ports.ts'
+import { followUsers, guardOf } from '../../runtime/security/guard.ts'
+import { linkProof, noteBroker } from '../../runtime/security/link-proof.ts'
+import type { ClusterSecret } from '../../runtime/security/secret.ts'
+import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { checkTransport } from '../../transport/open-client.ts'
+import type { Manager } from '../manager-process/manager-loop.ts'
+import { startManager } from '../manager-process/start-manager.ts'
+import { membersOf } from './ask-members.ts'
+import { type Coordinator, startCoordinator } from './coordinator.ts'
+import { openCoordinatorDirectory } from './coordinator-directory.ts'
+import { type DoorSettings, type EnsembleMember, ownMember } from './options.ts'
+
+interface CoordinatorProcessOptions {
+  readonly id: string
+  readonly members: readonly EnsembleMember[]
+  readonly dataPath: string
+  readonly httpHost: string
+  readonly httpPort: number
+  readonly clusterName: string
+  readonly transport: string
+  readonly limits?: DoorSettings
+  /**
+   * Client addresses of the ensemble that this member joins; null: it founds one, or belongs to it already.
+   */
+  readonly join?: readonly string[] | null
+  /** Null: no manager in this process. */
+  readonly manager: Omit<ClusterOptions, 'clusterId'> | null
+  /** The secret of the cluster; null: it has none, and nobody has to prove an identity. Default: null. */
+  readonly secret?: ClusterSecret | null
+  /**
+   * The secret before this one. The tree is closed by it until this process's manager has given the tree to
+   * the new one. Default: null.
+   */
+  readonly formerSecret?: ClusterSecret | null
+  /** Null: all doors and links are unencrypted. Default: null. */
+  readonly tls?: TlsFiles | null
+  readonly logger: Logger
+}
+
+/** @throws where the directory is another's, a port is taken or the log is corrupt. */
+export async function startCoordinatorProcess(
+  options: CoordinatorProcessOptions,
+): Promise<{ stop(): Promise<void> }> {
+  const { id, logger, join = null, secret = null } = options
+  checkNodeName('node', id)
+  checkNodeName('cluster', options.clusterName)
+  checkTransport(options.transport)
+  ownMember(options) // before a directory is made for a member that is none
+  const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
+  if (secret !== null) noteBroker(options.transport, logger)
+  let failure: Error | null = null
+  const tls = NodeTls.of(options.tls ?? null, logger)
+  const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
+  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const members = await knownMembers(options, data, join, access)
+  const member = await startCoordinator({
+    id,
+    members,
+    clusterName: options.clusterName,
+    data,
+    transport: options.transport,
+    joins: join !== null,
+    // Users of the store have no business at this port.
+    ...(secret !== null && { proof: linkProof(secret, null) }),
+    tls,
+    ...options.limits,
+    ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
+    logger,
+    onFailure: (error) => {
+      failure = error
+      logger.error({ err: error }, 'this coordinator has stopped taking part')
+    },
+  })
+  // The manager prefers the member of its own process, so that it sees what this process sees, and survives
+  // with it. A member that the log no longer names may serve an old tree.
+  const known = member.memberAddresses.map(addressText)
+  const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
+  const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
+  const manager: Manager | null =
+    options.manager === null
+      ? null
+      : startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
+  const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
+  const http = await openHttpDoor({
+    host: options.httpHost,
+    port: options.httpPort,
+    logins: guard.logins,
+    certificates: guard.certificates,
+    tls,
+    ...httpAnswers({ member, manager, tls, dataPath: data.path, failure: () => failure }),
+  })
+  logger.info(
+    { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
+    'coordinator is up',
+  )
+  return {
+    stop: async () => {
+      await manager?.stop()
+      await session?.close()
+      await member.stop()
+      await http.close()
+      tls?.close()
+      data.close()
+      logger.info('coordinator has stopped')
+    },
+  }
+}
+
+/** Tells the http door what to answer about this process. */
+function httpAnswers(parts: {
+  readonly member: Coordinator
+  readonly manager: Manager | null
+  readonly tls: NodeTls | null
+  readonly dataPath: string
+  readonly failure: () => Error | null
+}) {
+  const { member, manager, tls, dataPath, failure } = parts
+  const unready = () => (member.status().leader === null ? 'no leader of the coordinators is known' : null)
+  return {
+    status: () => ({
+      ...{ ...member.status(), ensemble: member.memberAddresses.map(addressText) },
+      ...{ disk: diskSpaceAt(dataPath), manager: manager?.status() ?? null },
+    }),
+    unhealthy: () => failure()?.message ?? null,
+    unready,
+    metrics: async () => {
+      const { coordinatorMetrics } = await import('./metrics.ts')
+      return coordinatorMetrics(() => ({
+        status: member.status(),
+        operationTimes: member.operationTimes,
+        syncTimes: member.syncTimes,
+        unready: failure()?.message ?? unready(),
+        disk: diskSpaceAt(dataPath),
+        manager: manager?.status() ?? null,
+        certificateSeconds: tls?.secondsLeft ?? null,
+      }))
+    },
+  }
+}
+
+/**
+ * A joining member asks the ensemble once where its members are. Afterwards its own log tells it.
+ *
+ * @throws none of them has answered in time.
+ */
+async function knownMembers(
+  { id, members }: CoordinatorProcessOptions,
+  data: { readonly clusterId: string | null },
+  join: readonly string[] | null,
+  access: SessionAccess,
+): Promise<readonly EnsembleMember[]> {
+  if (join === null || data.clusterId !== null) return members
+  const others = await membersOf(join, access)
+  return [...members, ...others.filter((member) => member.id !== id)]
+}

@@ -1,0 +1,241 @@
+/**
+ * Brings commands to the leader, wherever that is. Each command is sent once. Where it may have got lost, its
+ * client's connection is closed: so the client hears that the outcome is unknown, and only the client knows
+ * whether trying again is right.
+ *
+ * A command that opens a session is repeated instead. That does no harm, because a session too many expires
+ * by itself.
+ */
+
+import { FrameError } from '../../protocol/frame.ts'
+import { JuteError } from '../../protocol/zookeeper/jute.ts'
+import type { MemberId, ProposalId, Term } from '../raft/ids.ts'
+import { asProposalId } from '../raft/ids.ts'
+import { type Command, decodeCommand, encodeCommand, stampTime } from '../znodes/command.ts'
+import { type Ensemble, encodeFounding } from './ensemble.ts'
+
+export interface ForwarderServices {
+  /** Sends a command to the leader, if that is another member. */
+  sendCommand(leader: MemberId, command: Uint8Array): void
+  /** Tells a member that its command was not proposed. */
+  sendRejected(member: MemberId, connection: number): void
+  /** A request of this session has reached the leader. */
+  heard(session: bigint): void
+  /** The outcome of what this connection asked for is unknown. */
+  closeClient(connection: number): void
+  touched(): void
+  wallMs(): number
+}
+
+/** A command for the leader's log, and whom to tell if it does not get there. */
+interface Candidate {
+  readonly bytes: Uint8Array
+  /** `null`: this member itself. */
+  readonly from: MemberId | null
+  /** Connection that waits for the command; 0: none does. */
+  readonly connection: number
+}
+
+interface Leadership {
+  readonly leader: MemberId
+  readonly term: Term
+}
+
+export class Forwarder {
+  readonly #self: MemberId
+  readonly #number: number
+  readonly #services: ForwarderServices
+  /** The last known leader. Pending commands were sent to it. */
+  #leadership: Leadership | null = null
+  /** True while this member knows of no leader, though the last one may still believe that it leads. */
+  #leaderless = true
+  #leads = false
+  /** Commands of this member's clients from a time without a leader. They are sent once there is one. */
+  #unsent: Command[] = []
+  /** Commands that this member, as the leader, proposes together when the turn ends. */
+  #candidates: Candidate[] = []
+  #proposing: readonly Candidate[] = []
+  /** Number of commands that were sent and are not applied yet, by connection of this member. */
+  readonly #pending = new Map<number, number>()
+  /** The command that opens a connection's session, from when it was sent until it is applied. */
+  readonly #openings = new Map<number, Command>()
+  /** Connections whose opening may have got lost. */
+  readonly #lostOpenings = new Set<number>()
+
+  constructor(options: { self: MemberId; number: number; services: ForwarderServices }) {
+    this.#self = options.self
+    this.#number = options.number
+    this.#services = options.services
+  }
+
+  /** Number of commands of clients that are not applied yet, or wait for a leader. */
+  get outstanding(): number {
+    let sum = this.#unsent.length
+    for (const count of this.#pending.values()) sum += count
+    return sum
+  }
+
+  /** Forwards a command of a client of this member. */
+  forward(command: Command): void {
+    if (this.#leaderless || this.#leadership === null) {
+      this.#unsent.push(command)
+      return
+    }
+    const connection = command.owner?.connection ?? 0
+    this.#pending.set(connection, (this.#pending.get(connection) ?? 0) + 1)
+    if (isOpening(command)) this.#openings.set(connection, command)
+    this.#send(command, this.#leadership.leader)
+  }
+
+  #send(command: Command, leader: MemberId): void {
+    const bytes = encodeCommand(command)
+    const connection = command.owner?.connection ?? 0
+    if (leader === this.#self) this.#add(command.session, { bytes, from: null, connection })
+    else this.#services.sendCommand(leader, bytes)
+    this.#services.touched()
+  }
+
+  /**
+   * Repeats the opening commands that may have got lost. Call it often: the link to the leader may be back.
+   */
+  repeatOpenings(): void {
+    if (this.#lostOpenings.size === 0 || this.#leaderless || this.#leadership === null) return
+    const lost = [...this.#lostOpenings]
+    this.#lostOpenings.clear()
+    for (const connection of lost) {
+      const command = this.#openings.get(connection)
+      if (command !== undefined) this.#send(command, this.#leadership.leader)
+    }
+  }
+
+  /** The last command of this connection did not reach a leader, or nobody knows whether it did. */
+  onLost(connection: number): void {
+    if (this.#openings.has(connection)) this.#lostOpenings.add(connection)
+    else this.#services.closeClient(connection)
+  }
+
+  /** A peer takes this member for the leader. @throws {FrameError} what it sent is no command. */
+  onForwarded(from: MemberId, bytes: Uint8Array): void {
+    const { session, owner } = decodeForwarded(bytes)
+    const connection = owner?.connection ?? 0
+    if (this.#leads) this.#add(session, { bytes, from, connection })
+    else this.#services.sendRejected(from, connection)
+    this.#services.touched()
+  }
+
+  #add(session: bigint, candidate: Candidate): void {
+    if (session !== 0n) this.#services.heard(session)
+    this.#candidates.push(candidate)
+  }
+
+  expire(sessions: readonly bigint[]): void {
+    for (const session of sessions) {
+      const op = { type: 'expire-session' } as const
+      const bytes = encodeCommand({ timeWallMs: 0, session, owner: null, order: 0, identities: null, op })
+      this.#candidates.push({ bytes, from: null, connection: 0 })
+    }
+  }
+
+  /** Deletes these znodes if they are still overdue when this is applied. */
+  reap(paths: readonly string[]): void {
+    const timeWallMs = this.#services.wallMs()
+    for (const path of paths) {
+      const op = { type: 'reap', path } as const
+      const bytes = encodeCommand({ timeWallMs, session: 0n, owner: null, order: 0, identities: null, op })
+      this.#candidates.push({ bytes, from: null, connection: 0 })
+    }
+  }
+
+  /** Gives up the `reconfig` that is under way. */
+  abandonReconfig(): void {
+    const op = { type: 'abandon-reconfig' } as const
+    const bytes = encodeCommand({
+      timeWallMs: 0,
+      session: 0n,
+      owner: null,
+      order: 0,
+      identities: null,
+      op,
+    })
+    this.#candidates.push({ bytes, from: null, connection: 0 })
+  }
+
+  found(ensemble: Ensemble): void {
+    this.#candidates.push({ bytes: encodeFounding(ensemble), from: null, connection: 0 })
+  }
+
+  /** Returns what is to be proposed in one step. The ids are positions in this list, for `onRejected`. */
+  takeProposals(): { readonly id: ProposalId; readonly command: Uint8Array }[] {
+    this.#proposing = this.#candidates
+    this.#candidates = []
+    const wallMs = this.#services.wallMs()
+    return this.#proposing.map(({ bytes, connection }, place) => {
+      if (connection !== 0) stampTime(bytes, wallMs)
+      return { id: asProposalId(place), command: bytes }
+    })
+  }
+
+  onRejected(id: ProposalId): void {
+    const candidate = this.#proposing[id]
+    if (candidate === undefined || candidate.connection === 0) return // proposed again when it is due
+    if (candidate.from === null) this.onLost(candidate.connection)
+    else this.#services.sendRejected(candidate.from, candidate.connection)
+  }
+
+  /** An entry was applied. A client of ours may wait for it. */
+  onApplied(command: Command): void {
+    const { owner } = command
+    if (owner === null || owner.member !== this.#number) return
+    if (isOpening(command) && !this.#openings.delete(owner.connection)) return // a copy
+    const count = this.#pending.get(owner.connection)
+    if (count === undefined) return
+    if (count === 1) this.#pending.delete(owner.connection)
+    else this.#pending.set(owner.connection, count - 1)
+  }
+
+  /**
+   * `leader` is null while there is none. Commands that were sent to the last leader may still take effect,
+   * and be applied here.
+   */
+  onRole(leader: MemberId | null, term: Term): void {
+    this.#leads = leader === this.#self
+    this.#leaderless = leader === null
+    if (leader === null) return
+    const known = this.#leadership
+    if (known?.leader !== leader || known.term !== term) {
+      this.#leadership = { leader, term }
+      this.#closePending()
+    }
+    this.repeatOpenings()
+    for (const command of this.#unsent.splice(0)) this.forward(command)
+  }
+
+  /** Messages to this peer may be lost. */
+  onLinkLost(peer: MemberId): void {
+    if (this.#leadership?.leader === peer) this.#closePending()
+  }
+
+  #closePending(): void {
+    for (const connection of [...this.#pending.keys()]) this.onLost(connection)
+  }
+
+  /** The connection is gone. What it has sent may still take effect. */
+  drop(connection: number): void {
+    this.#pending.delete(connection)
+    this.#openings.delete(connection)
+    this.#lostOpenings.delete(connection)
+    if (this.#unsent.length > 0)
+      this.#unsent = this.#unsent.filter(({ owner }) => owner?.connection !== connection)
+  }
+}
+
+const isOpening = ({ op }: Command): boolean => op.type === 'create-session' || op.type === 'resume-session'
+
+function decodeForwarded(bytes: Uint8Array): Command {
+  try {
+    return decodeCommand(bytes)
+  } catch (cause) {
+    if (cause instanceof JuteError) throw new FrameError('a forwarded command cannot be read', { cause })
+    throw cause
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * What the leader of the ensemble does on its own initiative: it founds the ensemble, writes down who belongs
+ * to it, leads it to the members that a client wants, and ends sessions and znodes whose time has come. All
+ * of it takes effect through the log.
+ */
+import { newestOf } from '../raft/membership.ts'
+import { LIMITS } from '../znodes/limits.ts'
+import { overduePaths } from '../znodes/reaper.ts'
+import type { Forwarder } from './forwarder.ts'
+import { foundingRow } from './member-addresses.ts'
+import type { MemberPorts } from './member-ports.ts'
+import type { MemberSettings } from './options.ts'
+import type { RaftHost } from './raft-host.ts'
+import { Reconfigurer } from './reconfigurer.ts'
+import type { SessionKeeper } from './session-keeper.ts'
+import type { StateMachine } from './state-machine.ts'
+
+const CONTAINER_CHECK_MS = 60_000
+const RECONFIG_PATIENCE_MS = 30_000
+
+interface LeaderParts {
+  readonly settings: MemberSettings
+  readonly ports: MemberPorts
+  readonly machine: StateMachine
+  readonly sessions: SessionKeeper
+  readonly forwarder: Forwarder
+  readonly raftHost: RaftHost
+}
+
+export class LeaderDuties {
+  readonly #parts: LeaderParts
+  readonly #reconfigurer: Reconfigurer
+  #reapedMs = 0
+  /** A tick has passed since the last search for silent sessions. */
+  #expiryDue = false
+  /** The term in which this member has proposed to found the ensemble. */
+  #foundedInTerm = -1
+
+  constructor(parts: LeaderParts) {
+    this.#parts = parts
+    this.#reconfigurer = new Reconfigurer(parts.settings.reconfigPatienceMs ?? RECONFIG_PATIENCE_MS)
+  }
+
+  onTick(nowMs: number): void {
+    this.#expiryDue = true
+    const { settings, ports, machine, forwarder, raftHost } = this.#parts
+    const { containerCheckMs = CONTAINER_CHECK_MS } = settings
+    if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
+    this.#reapedMs = nowMs
+    forwarder.reap(overduePaths(machine.tree, ports.wallMs(), LIMITS.reapedPerCheckMax))
+  }
+
+  /** Runs after the sockets have been read: a session that was heard in this turn is not taken for silent. */
+  onTurnEnd(nowMs: number): void {
+    if (this.#expiryDue) {
+      this.#expiryDue = false
+      this.#parts.forwarder.expire(this.#parts.sessions.expired(nowMs))
+    }
+    this.#foundEnsemble()
+    this.#changeMembers(nowMs)
+  }
+
+  /** The first leader draws the secret that all members share. */
+  #foundEnsemble(): void {
+    const { machine, ports, forwarder, raftHost } = this.#parts
+    const { role, commit, term } = raftHost.raft
+    if (machine.ensemble !== null || role.type !== 'leader') return
+    // Once its own first entry is committed, a leader knows whether an earlier one has founded the ensemble.
+    if (commit < role.noopIndex || this.#foundedInTerm === term) return
+    this.#foundedInTerm = term
+    forwarder.found(ports.secrets.newEnsemble())
+  }
+
+  #changeMembers(nowMs: number): void {
+    const { settings, machine, forwarder, raftHost } = this.#parts
+    const { role, commit, memberships } = raftHost.raft
+    if (role.type !== 'leader') return
+    if (newestOf(memberships).index === 0) {
+      if (commit >= role.noopIndex) raftHost.changeMembership(settings.members.map(foundingRow))
+      return
+    }
+    const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
+    if (step?.type === 'change') raftHost.changeMembership(step.members)
+    else if (step !== null) forwarder.abandonReconfig()
+  }
+}

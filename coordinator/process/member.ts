@@ -1,0 +1,498 @@
+/**
+ * One member of the coordinator ensemble (ARCHITECTURE §7), without the process that it runs in: the Raft
+ * core, the znode tree, the clients' sessions and the ZooKeeper door. Files, sockets and clocks are ports, so
+ * that the simulator runs this very code.
+ *
+ * Everything that arrives in one turn of the event loop is fed to the cores. When the turn ends, the leader
+ * proposes what has come together, each peer gets one body, each client one write, and the log one append.
+ */
+
+import { FrameError } from '../../protocol/frame.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import type { Timer } from '../../protocol/timers.ts'
+import { JuteError } from '../../protocol/zookeeper/jute.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
+import { asMemberId, asReadId, type MemberId, type ReadId, type WriteId } from '../raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
+import { newestOf } from '../raft/membership.ts'
+import type { Raft } from '../raft/state.ts'
+import type { Command } from '../znodes/command.ts'
+import type { QueueEvent, QueueOutbox } from '../znodes/queue-events.ts'
+import { RequestQueue } from '../znodes/request-queue.ts'
+import { memoryOf, type ZnodeTree } from '../znodes/tree.ts'
+import { WatchTable } from '../znodes/watches.ts'
+import { NO_PROCESS_FACTS } from '../zookeeper/server-sight.ts'
+import { type DoorServices, ZookeeperDoor } from '../zookeeper/service.ts'
+import { ConnectionNumbers } from './connection-numbers.ts'
+import { doorLimits } from './door-limits.ts'
+import type { Ensemble } from './ensemble.ts'
+import { Forwarder, type ForwarderServices } from './forwarder.ts'
+import { handOver } from './hand-over.ts'
+import { LeaderDuties } from './leader-duties.ts'
+import type { MemberPorts, Recovered } from './member-ports.ts'
+import { type MemberSettings, memberNumberOf } from './options.ts'
+import type { PeerBody, PeerMessage } from './peer-messages.ts'
+import { RaftHost, type RaftUser } from './raft-host.ts'
+import { SessionKeeper } from './session-keeper.ts'
+import { SnapshotTaker } from './snapshot-taker.ts'
+import { StateMachine } from './state-machine.ts'
+import { type CoordinatorStatus, factsIn, type Sight, statusIn } from './status.ts'
+
+const TICK_MS = 50
+const TREE_BYTES_MAX = 512 * 1024 * 1024
+/** How often a member tells the leader which sessions it has heard. */
+const HEARD_MS = 100
+
+export class CoordinatorMember {
+  /** Takes the sockets of clients. */
+  readonly door: ZookeeperDoor
+  readonly #settings: MemberSettings
+  readonly #ports: MemberPorts
+  readonly #self: MemberId
+  readonly #machine = new StateMachine()
+  readonly #watches = new WatchTable()
+  readonly #sessions = new SessionKeeper(() => this.#machine.tree.sessions.values())
+  readonly #numbers: ConnectionNumbers
+  readonly #forwarder: Forwarder
+  readonly #queue: RequestQueue
+  readonly #raftHost: RaftHost
+  readonly #duties: LeaderDuties
+  readonly #snapshots: SnapshotTaker
+  #learnt: Raft['memberships'] | null = null
+  #ticker: Timer | null = null
+  #wasFull = false
+  readonly #startedMs: number
+  #elections = 0
+  #turnEnds = false
+  /** The end of the turn has begun. Messages to peers leave with it, and need no turn of their own. */
+  #endsTurn = false
+  #leader: MemberId | null = null
+  /**
+   * When the last leader was lost; `null` while there is a leader, and once the clients have been sent away.
+   */
+  #leaderlessMs: number | null = null
+  #saidHeardMs = 0
+  /** Reads that no leader has confirmed. They are asked for again at the next tick. */
+  #refusedReads: ReadId[] = []
+  #failure: Error | null = null
+  #stopped = false
+
+  /**
+   * @throws {JuteError} the snapshot cannot be read. Throws what `adoptCluster` throws for another ensemble's
+   * data.
+   */
+  constructor(settings: MemberSettings, ports: MemberPorts, recovered: Recovered) {
+    this.#settings = settings
+    this.#ports = ports
+    this.#startedMs = ports.timers.nowMs()
+    this.#self = asMemberId(settings.id)
+    const number = memberNumberOf(settings.id)
+    if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
+    if (this.#machine.ensemble !== null) ports.identity.adoptCluster(this.#machine.ensemble.id)
+    this.#numbers = new ConnectionNumbers(ports.identity)
+    this.#forwarder = new Forwarder({ self: this.#self, number, services: this.#ways })
+    this.#queue = new RequestQueue({
+      member: number,
+      tree: this.#machine.tree,
+      out: this.#queueOutbox,
+      watches: this.#watches,
+    })
+    this.door = new ZookeeperDoor({
+      limits: doorLimits(settings),
+      ports,
+      logger: ports.logger,
+      services: this.#doorServices,
+    })
+    this.#raftHost = new RaftHost({
+      self: this.#self,
+      voters: settings.joins ? [] : settings.members.map(({ id }) => asMemberId(id)),
+      membership: this.#machine.membership,
+      limits: settings.raftLimits ?? {},
+      ...recovered.stored,
+      storage: recovered.storage,
+      snapshots: ports.snapshots,
+      rng: ports.rng,
+      user: this.#raftUser,
+    })
+    this.#duties = new LeaderDuties({
+      settings,
+      ports,
+      machine: this.#machine,
+      sessions: this.#sessions,
+      forwarder: this.#forwarder,
+      raftHost: this.#raftHost,
+    })
+    this.#snapshots = new SnapshotTaker({
+      settings,
+      ports,
+      machine: this.#machine,
+      taken: (meta) => this.#raftHost.onCompacted(meta),
+      failed: (error) => this.fail(error),
+    })
+  }
+
+  /** Begins to take part in elections. The member hears its peers even before. */
+  start(): void {
+    this.#leaderlessMs = this.#nowMs
+    this.#learnMembers()
+    this.#ticker = this.#ports.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
+  }
+
+  get #nowMs(): number {
+    return this.#ports.timers.nowMs()
+  }
+
+  // What arrives.
+
+  /** @throws {FrameError} the body comes from a process that is no peer of ours, or is malformed. */
+  onBody(from: MemberId, { ensembleId, messages }: PeerBody): void {
+    if (this.#stopped) return
+    const isMember = this.#knows(from)
+    // A log of another ensemble could win an election here.
+    const own = this.#ports.identity.clusterId ?? ''
+    if (ensembleId !== '' && own !== '' && ensembleId !== own)
+      throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${own}`)
+    // A process of this very ensemble may know a configuration that we have yet to hear of. A joining member
+    // knows nobody.
+    const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
+    if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
+    for (const message of messages)
+      if (isMember || message.type === 'raft') this.#onPeerMessage(from, message)
+    this.#touched()
+  }
+
+  #knows(peer: MemberId): boolean {
+    return newestOf(this.raft.memberships).members.some(({ id }) => id === peer)
+  }
+
+  #onPeerMessage(from: MemberId, message: PeerMessage): void {
+    switch (message.type) {
+      case 'raft':
+        this.#raftHost.step({ type: 'message', from, message: message.message })
+        break
+      case 'forward':
+        this.#forwarder.onForwarded(from, message.command)
+        break
+      case 'rejected':
+        this.#forwarder.onLost(message.connection)
+        break
+      case 'heard':
+        for (const session of message.sessions) this.#sessions.heard(session, this.#nowMs)
+        break
+      default:
+        unreachable(message)
+    }
+  }
+
+  /** Messages to this peer, or from it, may be lost. */
+  onLinkLost(peer: MemberId): void {
+    if (!this.#stopped) this.#forwarder.onLinkLost(peer)
+  }
+
+  /** The storage reports: every write up to this one would survive a power cut. */
+  onDurable(write: WriteId): void {
+    this.#raftHost.onDurable(write)
+  }
+
+  #onTick(): void {
+    this.#raftHost.step({ type: 'tick' })
+    for (const id of this.#refusedReads.splice(0)) this.#raftHost.askRead(id)
+    this.#forwarder.repeatOpenings()
+    const nowMs = this.#nowMs
+    if (nowMs - this.#saidHeardMs >= HEARD_MS) {
+      this.#saidHeardMs = nowMs
+      this.#sayHeard(nowMs)
+    }
+    this.#sendClientsAway(nowMs)
+    this.#duties.onTick(nowMs)
+    this.#touched()
+  }
+
+  #sayHeard(nowMs: number): void {
+    const sessions = this.#queue.takeTouched()
+    if (sessions.length === 0 || this.#leader === null) return
+    if (this.#leader !== this.#self) this.#ports.peers.send(this.#leader, { type: 'heard', sessions })
+    else for (const session of sessions) this.#sessions.heard(session, nowMs)
+  }
+
+  /**
+   * A member that is cut off sends its clients away, because there may be a leader elsewhere. It waits for
+   * two elections: where votes are split, the first one elects nobody.
+   */
+  #sendClientsAway(nowMs: number): void {
+    if (this.#leaderlessMs === null) return
+    const { electionTicksMax } = { ...DEFAULT_RAFT_LIMITS, ...this.#settings.raftLimits }
+    const patienceMs = 2 * electionTicksMax * (this.#settings.tickMs ?? TICK_MS)
+    if (nowMs - this.#leaderlessMs < patienceMs) return
+    this.#leaderlessMs = null
+    this.#queue.step({ type: 'stop-serving' })
+  }
+
+  // The end of the turn.
+
+  #touched(): void {
+    if (this.#turnEnds) return
+    this.#turnEnds = true
+    this.#ports.atTurnEnd(this.#onTurnEnd)
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#turnEnds = false
+    this.#endTurn()
+  }
+
+  #endTurn(): void {
+    if (this.#stopped) return
+    this.#endsTurn = true
+    this.#duties.onTurnEnd(this.#nowMs)
+    this.#raftHost.propose(this.#forwarder.takeProposals())
+    this.#raftHost.endTurn()
+    this.#snapshots.takeIfDue()
+    this.#learnMembers()
+    this.#endsTurn = false
+    for (const peer of this.#ports.peers.flush()) this.onLinkLost(peer)
+    this.door.flush()
+  }
+
+  /** A configuration counts as soon as it is in the log: so do its addresses. */
+  #learnMembers(): void {
+    const { memberships } = this.raft
+    if (memberships === this.#learnt) return
+    this.#learnt = memberships
+    this.#ports.peers.learn?.(newestOf(memberships).members)
+  }
+
+  // What the cores want.
+
+  readonly #raftUser: RaftUser = {
+    send: (to, message) => {
+      this.#ports.peers.send(to, { type: 'raft', message })
+      if (!this.#endsTurn) this.#touched()
+    },
+    commit: (entries) => {
+      for (const entry of entries) this.#reading(`entry ${entry.index}`, () => this.#apply(entry))
+    },
+    restore: (snapshot) =>
+      this.#reading(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
+    proposed: () => {}, // the log will tell whether the proposal takes effect
+    rejected: (id) => this.#forwarder.onRejected(id),
+    readReady: (token) => this.#queue.step({ type: 'read-index-reached', token }),
+    readRefused: (id) => this.#refusedReads.push(id),
+    roleChanged: (role, term, leader) => {
+      this.#ports.logger.info({ role, term, leader }, 'role')
+      if (leader === null) this.#leaderlessMs ??= this.#nowMs
+      else this.#leaderlessMs = null
+      if (role === 'leader') this.#sessions.becomeLeader(this.#nowMs)
+      else this.#sessions.stopLeading()
+      if (leader !== null && leader !== this.#leader) this.#elections += 1
+      this.#leader = leader
+      this.#forwarder.onRole(leader, term)
+    },
+    touched: () => this.#touched(),
+    failed: (error) => this.fail(error),
+  }
+
+  /** A member that went on without what it cannot read would hold another tree than the others. */
+  #reading(what: string, read: () => void): void {
+    if (this.#failure !== null) return
+    try {
+      read()
+    } catch (cause) {
+      if (!(cause instanceof JuteError)) throw cause
+      const advice = 'a newer version of this program may have written it: start that one'
+      this.fail(new Error(`${what} of the log cannot be read (${cause.message}); ${advice}`, { cause }))
+    }
+  }
+
+  /**
+   * The clients here get watch events first, then replies, then what they asked to read at this very state.
+   */
+  #apply(entry: LogEntry): void {
+    const founded = this.#machine.ensemble !== null
+    const { command, result } = this.#machine.apply(entry)
+    if (!founded && this.#machine.ensemble !== null) this.#adopt(this.#machine.ensemble)
+    this.#sessions.onApplied(command, result, this.#nowMs)
+    this.#forwarder.onApplied(command)
+    this.#queue.step({ type: 'applied', command, result })
+  }
+
+  #restore(snapshot: Parameters<StateMachine['restore']>[0]): void {
+    this.#machine.restore(snapshot)
+    if (this.#machine.ensemble !== null) this.#adopt(this.#machine.ensemble)
+    this.#queue.step({ type: 'restored', tree: this.#machine.tree })
+  }
+
+  /**
+   * The ACL of the ensemble's configuration lets only an administrator change it. Where the settings allow no
+   * administrator, clients on this machine may change it: otherwise nobody could.
+   */
+  #ofOperator(command: Command): Command {
+    const { op, owner } = command
+    if (op.type !== 'reconfig' || owner === null) return command
+    const { trusted, superDigest } = this.#settings
+    const mayAsk = trusted === undefined && superDigest === undefined && this.door.isLocal(owner.connection)
+    return mayAsk ? { ...command, identities: null } : command
+  }
+
+  /** Data of two ensembles must never mix. */
+  #adopt({ id }: Ensemble): void {
+    try {
+      this.#ports.identity.adoptCluster(id)
+    } catch (error) {
+      this.fail(asError(error))
+    }
+  }
+
+  readonly #ways: ForwarderServices = {
+    sendCommand: (leader, command) => this.#ports.peers.send(leader, { type: 'forward', command }),
+    sendRejected: (member, connection) => this.#ports.peers.send(member, { type: 'rejected', connection }),
+    heard: (session) => this.#sessions.heard(session, this.#nowMs),
+    closeClient: (connection) => this.door.drop(connection),
+    touched: () => this.#touched(),
+    wallMs: () => this.#ports.wallMs(),
+  }
+
+  readonly #queueOutbox: QueueOutbox = {
+    forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
+    askReadIndex: (token) => this.#raftHost.askRead(asReadId(token)),
+    connected: (connection, session, timeoutMs) => this.door.connected(connection, session, timeoutMs),
+    refused: (connection) => this.door.refused(connection),
+    reply: (connection, xid, zxid, err, response) => this.door.reply(connection, xid, zxid, err, response),
+    notify: (connection, event) => this.door.notify(connection, event),
+    pause: (connection) => this.door.pause(connection),
+    resume: (connection) => this.door.resume(connection),
+    close: (connection) => {
+      this.#forwarder.drop(connection)
+      this.door.close(connection)
+    },
+  }
+
+  readonly #doorServices: DoorServices = {
+    step: (event: QueueEvent) => {
+      if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
+      this.#queue.step(event)
+    },
+    // During an election, new clients may wait as long as connected ones: other members have no leader
+    // either.
+    takesClients: () =>
+      this.isServing ||
+      (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),
+    isFull: () => this.#isFull(),
+    sessionCount: () => this.#machine.tree.sessions.size,
+    nextConnection: () => this.#nextConnection(),
+    passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
+    isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
+    sight: () => ({
+      facts: factsIn(this.#sight),
+      processFacts: this.#ports.processFacts ?? NO_PROCESS_FACTS,
+      sessions: [...this.#machine.tree.sessions.values()],
+      watches: this.#watches,
+      wallOffsetMs: this.#ports.wallMs() - this.#nowMs,
+    }),
+    touched: () => this.#touched(),
+  }
+
+  #isFull(): boolean {
+    const { treeBytesMax = TREE_BYTES_MAX } = this.#settings
+    const isFull = memoryOf(this.#machine.tree) >= treeBytesMax
+    if (isFull && !this.#wasFull)
+      this.#ports.logger.error(
+        { treeBytesMax, znodes: this.#machine.tree.nodes.size },
+        'the tree takes as much memory as it may: only the cluster itself can add to it. Delete znodes, or raise --max-tree-bytes at all members',
+      )
+    this.#wasFull = isFull
+    return isFull
+  }
+
+  #nextConnection(): number | null {
+    try {
+      return this.#numbers.next()
+    } catch (error) {
+      this.fail(asError(error))
+      return null
+    }
+  }
+
+  get #ensemble(): Ensemble {
+    const { ensemble } = this.#machine
+    if (ensemble === null) throw new Error('a session before the ensemble was founded')
+    return ensemble
+  }
+
+  // What others may look at, and must not change.
+
+  get raft(): Raft {
+    return this.#raftHost.raft
+  }
+
+  /** A snapshot from the leader replaces this object. */
+  get tree(): ZnodeTree {
+    return this.#machine.tree
+  }
+
+  get watches(): WatchTable {
+    return this.#watches
+  }
+
+  get applied(): SnapshotMeta {
+    return this.#machine.applied
+  }
+
+  get leads(): boolean {
+    return this.#leader === this.#self
+  }
+
+  /** Clients can get sessions here. */
+  get isServing(): boolean {
+    return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
+  }
+
+  get #sight(): Sight {
+    return {
+      raft: this.raft,
+      machine: this.#machine,
+      watches: this.#watches,
+      door: this.door,
+      elections: this.#elections,
+      upMs: this.#nowMs - this.#startedMs,
+      serving: this.isServing,
+      failure: this.#failure,
+    }
+  }
+
+  status(): CoordinatorStatus {
+    return statusIn(this.#sight)
+  }
+
+  // The end.
+
+  /** This member is no longer reliable, so it says nothing more. The process stays up to tell why. */
+  fail(error: Error): void {
+    if (this.#failure !== null || this.#stopped) return
+    this.#failure = error
+    this.#ports.logger.error({ err: error }, 'this member no longer takes part')
+    this.#end()
+    this.#ports.onFailure(error)
+  }
+
+  /** A leader lets another member take over. `done` is called when that leads, or after a second. */
+  handOver(done: () => void): void {
+    handOver(this.#raftHost, this.#ports.timers, done)
+    this.#touched()
+  }
+
+  /** Ends this member, and closes its clients' connections. Idempotent. */
+  stop(): void {
+    if (this.#stopped) return
+    this.#stopped = true
+    this.#end()
+  }
+
+  #end(): void {
+    this.#ticker?.cancel()
+    this.#raftHost.stop()
+    this.#snapshots.stop()
+    this.door.stop()
+  }
+}

@@ -1,0 +1,78 @@
+/** The metrics of a coordinator. docs/OPERATIONS.md says for each what to do when it is bad. */
+
+import type { LatencyHistogram } from '../../runtime/latency.ts'
+import { CERTIFICATE_FAMILIES, type CertificateSight } from '../../runtime/metrics/certificate-metrics.ts'
+import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
+import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
+import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
+import { MANAGER_FAMILIES, type ManagerSight } from '../manager-process/metrics.ts'
+import type { CoordinatorStatus } from './status.ts'
+
+export interface CoordinatorSight extends ManagerSight, CertificateSight {
+  readonly status: CoordinatorStatus
+  /** Latencies by operation, from the arrival of the packet to the reply. */
+  readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
+  readonly syncTimes: LatencyHistogram
+  readonly unready: string | null
+  readonly disk: DiskSpace | null
+}
+
+export const coordinatorMetrics = (look: () => CoordinatorSight): MetricPage<CoordinatorSight> =>
+  new MetricPage([...MEMBER, ...CERTIFICATE_FAMILIES, ...RAFT, ...MANAGER_FAMILIES], look)
+
+type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
+
+/** Reads a number of the coordinator's status. */
+const the =
+  (name: NumberIn<CoordinatorStatus>) =>
+  ({ status }: CoordinatorSight): number =>
+    status[name]
+
+const MEMBER: readonly Family<CoordinatorSight>[] = [
+  gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
+  gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
+    status.failure === null ? 1 : 0,
+  ),
+  ...diskFamilies<CoordinatorSight>(({ disk }) => disk),
+  {
+    type: 'histogram',
+    name: 'catenary_coordinator_request_seconds',
+    help: 'Time from a client’s packet to the reply, by operation',
+    times: ({ operationTimes }) =>
+      [...operationTimes].map(([operation, times]) => [{ operation }, times] as const),
+  },
+  {
+    type: 'histogram',
+    name: 'catenary_fsync_seconds',
+    help: 'Duration of each fdatasync of the log',
+    times: ({ syncTimes }) => [[{}, syncTimes]],
+  },
+  gauge('catenary_coordinator_outstanding', 'Requests without an answer', the('outstanding')),
+  gauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),
+  gauge('catenary_coordinator_sessions', 'Sessions of the ensemble', the('sessions')),
+  gauge('catenary_coordinator_watches', 'Watches of clients connected here', the('watches')),
+  gauge('catenary_coordinator_znodes', 'Znodes of the tree', the('znodes')),
+  gauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', the('ephemerals')),
+  gauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
+]
+
+const RAFT: readonly Family<CoordinatorSight>[] = [
+  gauge('catenary_raft_term', 'Raft’s term', the('term')),
+  gauge(
+    'catenary_raft_role',
+    '1 for the role of this member: leader, follower, candidate, pre-candidate, learner',
+    ({ status }): Row[] => [[{ role: status.role }, 1]],
+  ),
+  gauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
+    status.leader === null ? 0 : 1,
+  ),
+  counter('catenary_raft_elections_total', 'Leaders since the start', the('elections')),
+  counter('catenary_raft_commit_index', 'Newest entry known to be committed', the('commit')),
+  counter('catenary_raft_applied_index', 'Newest entry in the tree here', the('applied')),
+  counter('catenary_raft_last_index', 'Newest entry in the log here', the('lastIndex')),
+  counter('catenary_raft_snapshot_index', 'End of the last snapshot', the('snapshotIndex')),
+  gauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', the('logBytes')),
+  gauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
+    status.peers.map(({ member, lag }): Row => [{ member }, lag]),
+  ),
+]

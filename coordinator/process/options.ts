@@ -1,0 +1,158 @@
+import type { Logger } from 'pino'
+import type { Address } from '../../protocol/transport.ts'
+import type { Id } from '../../protocol/zookeeper/records.ts'
+import type { LinkProof } from '../../runtime/security/link-proof.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
+import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
+import type { RaftLimits } from '../raft/limits.ts'
+
+/** One member of the ensemble, as every member is told of it. */
+export interface EnsembleMember {
+  /**
+   * The id ends in the member's number, from 1 to 127: `coordinator-1`. Session ids and connections carry the
+   * number, so it never changes.
+   */
+  readonly id: string
+  readonly host: string
+  readonly peerPort: number
+  readonly clientPort: number
+}
+
+/** The settings of a member, wherever it runs. */
+export interface MemberSettings {
+  readonly id: string
+  /**
+   * All members, this one included. Every member gets the same list. It counts until the ensemble has written
+   * down its members, soon after its founding.
+   */
+  readonly members: readonly Pick<EnsembleMember, 'id'>[]
+  /**
+   * True: the member joins an existing ensemble. It waits until the ensemble adds it, and `members` need to
+   * name only itself. Default: false.
+   */
+  readonly joins?: boolean
+  /** Length of a Raft tick: elections begin after 10 to 20 of them. Default: 50. */
+  readonly tickMs?: number
+  readonly raftLimits?: Partial<RaftLimits>
+  /** ZooKeeper's `tickTime`. Default: 500. */
+  readonly zookeeperTickMs?: number
+  /** The shortest session timeout that a client is granted. Default: 2 ZooKeeper ticks. */
+  readonly minSessionTimeoutMs?: number
+  /** The longest one. Default: 20 ZooKeeper ticks, and at least 40,000. */
+  readonly maxSessionTimeoutMs?: number
+  /**
+   * A snapshot is taken after this many entries, or this many bytes of commands. Default: 25,000 and 64 MiB.
+   */
+  readonly snapshotEntries?: number
+  readonly snapshotBytes?: number
+  /**
+   * ZooKeeper's `maxClientCnxns`: connections of one address; further ones are closed at once. 0: any number.
+   * Default: 60.
+   */
+  readonly maxClientConnections?: number
+  /**
+   * ZooKeeper's `jute.maxbuffer`: bytes of one packet; a longer one ends its connection. At most
+   * `PACKET_BYTES_MOST`. Default: 1,048,575.
+   */
+  readonly packetBytesMax?: number
+  /** ZooKeeper's `4lw.commands.whitelist`; `*` is all of them. Default: `srvr`, `isro` and `envi`. */
+  readonly fourLetterWords?: readonly string[]
+  /** ZooKeeper's `superDigest`: `user:digest` of an administrator whom no ACL stops. Default: nobody. */
+  readonly superDigest?: string
+  /**
+   * Identities that only the cluster's processes and its operators can show. A connection that shows one is
+   * an administrator: no ACL stops it, and `maxClientConnections` does not count it. Default: nobody can.
+   */
+  readonly trusted?: readonly Id[]
+  /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
+  readonly extendedTypesEnabled?: boolean
+  /**
+   * ZooKeeper's `znode.container.checkIntervalMs`: how often the leader looks for containers and TTL znodes
+   * whose time has come. Default: 60,000.
+   */
+  readonly containerCheckMs?: number
+  /** A `reconfig` is given up if its new members have not caught up within this time. Default: 30,000. */
+  readonly reconfigPatienceMs?: number
+  /** A client that does not read its replies for this long is closed. Default: 30,000. */
+  readonly slowClientMs?: number
+  /** Number of sessions beyond which strangers get no further ones. Default: 200,000. */
+  readonly sessionsMax?: number
+  /** Memory that the znodes may take. Beyond it, only the cluster can add to the tree. Default: 512 MiB. */
+  readonly treeBytesMax?: number
+  /**
+   * Memory that the connections of all clients may take together, for unfinished requests and unread replies.
+   * Beyond it, the connection that holds most is closed. Default: 256 MiB.
+   */
+  readonly heldBytesMax?: number
+}
+
+/** The settings that concern the ZooKeeper door. */
+export type DoorSettings = Pick<
+  MemberSettings,
+  | 'zookeeperTickMs'
+  | 'minSessionTimeoutMs'
+  | 'maxSessionTimeoutMs'
+  | 'maxClientConnections'
+  | 'packetBytesMax'
+  | 'fourLetterWords'
+  | 'superDigest'
+  | 'extendedTypesEnabled'
+  | 'containerCheckMs'
+  | 'treeBytesMax'
+>
+
+export interface CoordinatorOptions extends MemberSettings {
+  readonly members: readonly EnsembleMember[]
+  readonly clusterName: string
+  /** Opened by the caller, who also closes it after `stop`. */
+  readonly data: DataDirectory
+  /** Default: the host and port of this member in `members`. Port 0 takes a free one. */
+  readonly clientListen?: Address
+  readonly peerListen?: Address
+  /** `tcp`, or `nats://host:port`. Default: `tcp`. */
+  readonly transport?: string
+  /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */
+  readonly tls?: NodeTls | null
+  /** The proof that both sides give at the peer port. Default: nothing. */
+  readonly proof?: LinkProof
+  readonly logger: Logger
+  /**
+   * Default: `sync`. Anything else may lose acknowledged writes, or elect two leaders in one term, in a power
+   * cut.
+   */
+  readonly fsync?: FsyncPolicy
+  /**
+   * The disk failed, or its content can no longer be trusted: this member has stopped taking part. Called
+   * once.
+   */
+  readonly onFailure?: (error: Error) => void
+}
+
+const NUMBER = /-(\d{1,3})$/
+
+/** The number at the end of a member's id. @throws {RangeError} there is none from 1 to 127. */
+export function memberNumberOf(id: string): number {
+  const number = Number(NUMBER.exec(id)?.[1] ?? 0)
+  if (number < 1 || number > 127)
+    throw new RangeError(
+      `coordinator "${id}": its id must end in a number from 1 to 127 after a hyphen, as in coordinator-1`,
+    )
+  return number
+}
+
+/** This member's row of the list. @throws {RangeError} it is not in the list, or a number is used twice. */
+export function ownMember<Row extends Pick<EnsembleMember, 'id'>>({
+  id,
+  members,
+}: {
+  readonly id: string
+  readonly members: readonly Row[]
+}): Row {
+  const numbers = new Set(members.map((member) => memberNumberOf(member.id)))
+  if (numbers.size !== members.length)
+    throw new RangeError('members: two coordinators have the same number at the end of their ids')
+  const own = members.find((member) => member.id === id)
+  if (own === undefined) throw new RangeError(`members: "${id}" itself is not among them`)
+  return own
+}

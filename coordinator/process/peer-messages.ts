@@ -1,0 +1,74 @@
+/** Bodies between coordinators: the messages of Raft, and those that serve clients. */
+import { Packr } from 'msgpackr'
+import { FrameError } from '../../protocol/frame.ts'
+import { fromWire, type RaftMessage, toWire } from '../raft/messages.ts'
+import { checkShape } from './msgpack-shape.ts'
+
+export type PeerMessage =
+  | { readonly type: 'raft'; readonly message: RaftMessage }
+  /**
+   * Asks the leader to propose a command of the sender's client. The message may get lost. The log tells
+   * whether the command took effect.
+   */
+  | { readonly type: 'forward'; readonly command: Uint8Array }
+  /** The answer to a `forward` that was not proposed, for this connection of the receiver. */
+  | { readonly type: 'rejected'; readonly connection: number }
+  /** Tells the leader which sessions were heard since the last such message. */
+  | { readonly type: 'heard'; readonly sessions: readonly bigint[] }
+
+/** The codes of Raft's own messages are below these. */
+const CODES = { forward: 100, rejected: 101, heard: 102 } as const
+
+const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
+
+/** One message as a positional array. */
+export function toWireArray(message: PeerMessage): unknown[] {
+  switch (message.type) {
+    case 'raft':
+      return toWire(message.message)
+    case 'forward':
+      return [CODES.forward, message.command]
+    case 'rejected':
+      return [CODES.rejected, message.connection]
+    case 'heard':
+      return [CODES.heard, new Uint8Array(BigInt64Array.from(message.sessions).buffer)]
+  }
+}
+
+/** The messages of one turn for one peer. */
+export interface PeerBody {
+  /** Empty: the member has not learnt it yet. A member of another ensemble must be ignored entirely. */
+  readonly ensembleId: string
+  readonly messages: readonly PeerMessage[]
+}
+
+export const encodeBody = (ensembleId: string, arrays: readonly (readonly unknown[])[]): Uint8Array =>
+  packr.pack([ensembleId, ...arrays])
+
+/** @throws {FrameError} not a body of a coordinator. */
+export function decodeBody(body: Uint8Array): PeerBody {
+  // msgpackr copies bytes in the class of their source, and the code behind this expects plain bytes.
+  const source = new Uint8Array(body.buffer, body.byteOffset, body.byteLength)
+  checkShape(source)
+  let arrays: unknown
+  try {
+    arrays = packr.unpack(source)
+  } catch (cause) {
+    throw new FrameError('not a msgpack body', { cause })
+  }
+  const [ensembleId, ...rest] = Array.isArray(arrays) ? arrays : []
+  if (typeof ensembleId !== 'string') throw new FrameError('a body is an array that begins with a name')
+  return { ensembleId, messages: rest.map(fromWireArray) }
+}
+
+function fromWireArray(array: unknown): PeerMessage {
+  const [code, value] = Array.isArray(array) ? array : []
+  if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
+  if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }
+  if (code === CODES.heard && value instanceof Uint8Array && value.length % 8 === 0) {
+    return { type: 'heard', sessions: [...new BigInt64Array(value.slice().buffer)] }
+  }
+  const message = fromWire(array)
+  if (message === null) throw new FrameError(`not a message of a coordinator: code ${String(code)}`)
+  return { type: 'raft', message }
+}

@@ -1,0 +1,89 @@
+/** The facts about the process and its machine that the four-letter words tell. */
+
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { hostText } from '../../protocol/address.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { electionPortBeside } from '../znodes/ensemble-rows.ts'
+import type { Pairs, ProcessFacts } from '../zookeeper/server-sight.ts'
+import { doorLimits } from './door-limits.ts'
+import { type CoordinatorOptions, memberNumberOf, ownMember } from './options.ts'
+
+export function processFactsOf(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
+  const walPath = join(options.data.path, 'wal')
+  const snapshots = join(options.data.path, 'snapshots')
+  return {
+    configuration: () => configurationOf(options, clientPort()),
+    environment: () => [
+      ['host.name', os.hostname()],
+      ['node.version', process.version],
+      ['catenary.version', packageVersion()],
+      ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
+      ['os.name', os.type()],
+      ['os.arch', os.arch()],
+      ['os.version', os.release()],
+      ['user.dir', process.cwd()],
+      ['os.memory.free', `${megabytes(os.freemem())}MB`],
+      ['os.memory.max', `${megabytes(os.totalmem())}MB`],
+      ['process.memory', `${megabytes(process.memoryUsage.rss())}MB`],
+    ],
+    dataBytes: () => bytesIn(snapshots),
+    logBytes: () => bytesIn(walPath),
+    fileDescriptors,
+  }
+}
+
+/** Open and possible file descriptors, as Linux reports them. */
+function fileDescriptors(): { readonly open: number; readonly max: number } | null {
+  const open = namesIn('/proc/self/fd').length
+  if (open === 0) return null
+  const [, max] = /^Max open files +(\d+)/m.exec(fs.readFileSync('/proc/self/limits', 'utf8')) ?? []
+  return { open, max: Number(max ?? 0) }
+}
+
+function configurationOf(options: CoordinatorOptions, clientPort: number): Pairs {
+  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = doorLimits(options)
+  const { path } = options.data
+  return [
+    ['clientPort', clientPort],
+    ['dataDir', join(path, 'snapshots')],
+    ['dataDirSize', bytesIn(join(path, 'snapshots'))],
+    ['dataLogDir', join(path, 'wal')],
+    ['dataLogSize', bytesIn(join(path, 'wal'))],
+    ['tickTime', tickMs],
+    ['maxClientCnxns', maxClientConnections],
+    ['minSessionTimeout', sessionTimeout.minMs],
+    ['maxSessionTimeout', sessionTimeout.maxMs],
+    ['jute.maxbuffer', packetBytesMax],
+    ['serverId', memberNumberOf(options.id)],
+    ['peerPort', ownMember(options).peerPort],
+    ...options.members.map(
+      ({ id, host, peerPort, clientPort: port }) =>
+        [
+          `server.${memberNumberOf(id)}`,
+          `${hostText(host)}:${peerPort}:${electionPortBeside(peerPort)}:participant;${hostText(host)}:${port}`,
+        ] as const,
+    ),
+  ]
+}
+
+const megabytes = (bytes: number) => Math.round(bytes / (1024 * 1024))
+
+/** Size of the files of a flat directory. A file that is deleted meanwhile counts nothing. */
+function bytesIn(directory: string): number {
+  let bytes = 0
+  for (const name of namesIn(directory)) {
+    bytes += fs.statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0
+  }
+  return bytes
+}
+
+function namesIn(directory: string): readonly string[] {
+  try {
+    return fs.readdirSync(directory)
+  } catch {
+    return [] // the directory does not exist yet
+  }
+}

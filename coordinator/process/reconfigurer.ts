@@ -1,0 +1,152 @@
+/**
+ * Leads the ensemble from its present members to those that a `reconfig` wants. New members join as learners,
+ * each gets its vote once it has caught up, and only then do others lose theirs: one voter at a time (Raft
+ * thesis §4.2).
+ */
+import type { LogIndex, MemberId } from '../raft/ids.ts'
+import type { MemberRow, Membership } from '../raft/membership.ts'
+import { newestOf } from '../raft/membership.ts'
+import type { Leader, Raft } from '../raft/state.ts'
+import { rowsIn } from '../znodes/ensemble-rows.ts'
+import { memberRowOf, withElectionPorts } from './member-addresses.ts'
+
+type ReconfigStep =
+  | { readonly type: 'change'; readonly members: readonly MemberRow[] }
+  /** The wanted members cannot be had. */
+  | { readonly type: 'abandon' }
+
+/**
+ * A learner keeps pace with the log if it takes in, within this time, everything that the log held at the
+ * beginning.
+ */
+const ROUND_MS = 500
+
+export class Reconfigurer {
+  /**
+   * A change that takes longer is given up: a member does not catch up, or one cannot go because the rest
+   * could not go on.
+   */
+  readonly #patienceMs: number
+  #wanted: string | null = null
+  #sinceMs = 0
+  #abandoned = false
+  /** The voter that is to go, and the heartbeat round in which that was decided. */
+  #retires: { readonly id: MemberId; readonly term: number; readonly round: number } | null = null
+  /** The newest configuration whose addresses need no correction. */
+  #proper: Membership | null = null
+  readonly #rounds = new Map<MemberId, { readonly goal: LogIndex; readonly sinceMs: number }>()
+
+  constructor(patienceMs: number) {
+    this.#patienceMs = patienceMs
+  }
+
+  /** Returns what the leader should do now, if anything. Call it often. */
+  next(raft: Raft, wanted: string | null, nowMs: number): ReconfigStep | null {
+    const { role, memberships } = raft
+    const current = newestOf(memberships)
+    if (wanted === null || role.type !== 'leader') {
+      this.#wanted = null
+      this.#retires = null
+      this.#rounds.clear()
+      return role.type === 'leader' && isSteady(raft, role) ? this.#correction(current) : null
+    }
+    if (this.#wanted !== wanted) {
+      this.#wanted = wanted
+      this.#sinceMs = nowMs
+      this.#abandoned = false
+    }
+    if (this.#abandoned) return null
+    if (!isSteady(raft, role)) return null
+    const goal = (rowsIn(wanted) ?? []).map((row) => memberRowOf(row, current.members))
+    const step = this.#step(raft, role, { goal, now: current.members }, nowMs)
+    this.#abandoned = step?.type === 'abandon'
+    return step
+  }
+
+  /** Corrects addresses through the log, so that all members show the same, whatever their versions. */
+  #correction(current: Membership): ReconfigStep | null {
+    if (current === this.#proper) return null
+    const members = withElectionPorts(current.members)
+    if (members !== null) return { type: 'change', members }
+    this.#proper = current
+    return null
+  }
+
+  #step(
+    raft: Raft,
+    leader: Leader,
+    { goal, now }: { readonly goal: readonly MemberRow[]; readonly now: readonly MemberRow[] },
+    nowMs: number,
+  ): ReconfigStep | null {
+    const prepared = withLearners(now, goal)
+    if (!isSame(prepared, now)) return { type: 'change', members: prepared }
+    const coming = now.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
+    const ready = coming.find(({ id }) => this.#keepsPace(raft, leader, id, nowMs))
+    if (ready !== undefined) return { type: 'change', members: replaced(now, { ...ready, voter: true }) }
+    if (coming.length > 0) return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null
+    return this.#retirement(raft, leader, { goal, now }, nowMs)
+  }
+
+  /**
+   * Takes the vote of one member, the leader last. Most of those who stay must have answered since that was
+   * decided.
+   */
+  #retirement(
+    raft: Raft,
+    leader: Leader,
+    { goal, now }: { readonly goal: readonly MemberRow[]; readonly now: readonly MemberRow[] },
+    nowMs: number,
+  ): ReconfigStep | null {
+    const leaving = now.filter(({ id, voter }) => voter && !isVoterIn(goal, id))
+    const out = leaving.find(({ id }) => id !== raft.self) ?? leaving[0]
+    if (out === undefined) return null
+    if (this.#retires?.id !== out.id || this.#retires.term !== raft.term)
+      this.#retires = { id: out.id, term: raft.term, round: leader.round }
+    const { round } = this.#retires
+    const voters = raft.voters.filter((id) => id !== out.id)
+    const there = voters.filter((id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round)
+    if (there.length * 2 <= voters.length)
+      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // they could not go on
+    this.#retires = null
+    const wanted = goal.find(({ id }) => id === out.id)
+    const others = now.filter(({ id }) => id !== out.id)
+    return { type: 'change', members: wanted === undefined ? others : [...others, wanted] }
+  }
+
+  #keepsPace(raft: Raft, leader: Leader, id: MemberId, nowMs: number): boolean {
+    const progress = leader.progress.get(id)
+    if (progress === undefined || progress.mode.type === 'snapshot') return false
+    const round = this.#rounds.get(id)
+    if (round !== undefined && progress.match < round.goal) return false
+    this.#rounds.set(id, { goal: raft.log.last, sinceMs: nowMs })
+    return round !== undefined && progress.match > 0 && nowMs - round.sinceMs <= ROUND_MS
+  }
+}
+
+/** Whether the last change is committed, so that the next one may begin. */
+const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader): boolean =>
+  newestOf(memberships).index <= commit && noopIndex <= commit && transfer === null
+
+/**
+ * Adds new members without a vote, takes over new addresses, and drops learners that are not wanted. Votes
+ * stay as they are.
+ */
+function withLearners(now: readonly MemberRow[], goal: readonly MemberRow[]): readonly MemberRow[] {
+  const kept = now.filter(({ id, voter }) => voter || goal.some((row) => row.id === id))
+  const moved = kept.map((row) => {
+    const wanted = goal.find(({ id }) => id === row.id)
+    return wanted === undefined ? row : { ...row, address: wanted.address }
+  })
+  const added = goal.filter(({ id }) => !now.some((row) => row.id === id))
+  return [...moved, ...added.map((row) => ({ ...row, voter: false }))]
+}
+
+const isVoterIn = (rows: readonly MemberRow[], id: MemberId): boolean =>
+  rows.some((row) => row.id === id && row.voter)
+
+const replaced = (rows: readonly MemberRow[], by: MemberRow): readonly MemberRow[] =>
+  rows.map((row) => (row.id === by.id ? by : row))
+
+const isSame = (a: readonly MemberRow[], b: readonly MemberRow[]): boolean =>
+  a.length === b.length &&
+  a.every((row) => b.some((o) => o.id === row.id && o.voter === row.voter && o.address === row.address))

@@ -1,0 +1,62 @@
+import type { SnapshotMeta } from '../raft/entry.ts'
+import type { MemberPorts } from './member-ports.ts'
+import type { MemberSettings } from './options.ts'
+import type { StateMachine, StateSnapshot } from './state-machine.ts'
+
+const SNAPSHOT_ENTRIES = 25_000
+const SNAPSHOT_BYTES = 64 * 1024 * 1024
+
+interface SnapshotTakerOptions {
+  readonly settings: MemberSettings
+  readonly ports: MemberPorts
+  readonly machine: StateMachine
+  /** The snapshot would survive a power cut: the log may forget what it covers. */
+  readonly taken: (meta: SnapshotMeta) => void
+  readonly failed: (error: Error) => void
+}
+
+/** Writes the state machine to the disk now and then, so that the log does not grow for ever (Raft §7). */
+export class SnapshotTaker {
+  readonly #options: SnapshotTakerOptions
+  #isBusy = false
+  #stopped = false
+
+  constructor(options: SnapshotTakerOptions) {
+    this.#options = options
+  }
+
+  stop(): void {
+    this.#stopped = true
+  }
+
+  /** Begins a snapshot if enough has come since the last one. */
+  takeIfDue(): void {
+    const { machine, settings } = this.#options
+    const { snapshotEntries = SNAPSHOT_ENTRIES, snapshotBytes = SNAPSHOT_BYTES } = settings
+    const { entries, bytes } = machine.sinceSnapshot
+    if (this.#isBusy || (entries < snapshotEntries && bytes < snapshotBytes)) return
+    this.#isBusy = true
+    this.#copySlice(machine.beginSnapshot(), [])
+  }
+
+  /** Copies one slice in each turn, so that clients of a large tree are served in between. */
+  #copySlice(snapshot: StateSnapshot, parts: Uint8Array[]): void {
+    if (this.#stopped) return
+    const slice = snapshot.next()
+    if (slice === 'void') this.#isBusy = false
+    else if (slice === null) this.#write(snapshot.meta, parts)
+    else {
+      parts.push(slice)
+      this.#options.ports.timers.after(0, () => this.#copySlice(snapshot, parts))
+    }
+  }
+
+  #write(meta: SnapshotMeta, parts: readonly Uint8Array[]): void {
+    const { ports, taken, failed } = this.#options
+    ports.writeSnapshot(meta, parts, (error) => {
+      this.#isBusy = false
+      if (error === null) taken(meta)
+      else failed(error)
+    })
+  }
+}

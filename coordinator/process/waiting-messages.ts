@@ -1,0 +1,40 @@
+import type { MemberId, WriteId } from '../raft/ids.ts'
+import { NO_WRITE } from '../raft/ids.ts'
+import type { RaftMessage } from '../raft/messages.ts'
+
+interface WaitingMessage {
+  readonly to: MemberId
+  readonly message: RaftMessage
+  readonly after: WriteId
+}
+
+/**
+ * Messages that promise something that is not on the disk yet. Each leaves once its write, and all writes
+ * before it, are durable (Raft, Figure 2).
+ */
+export class WaitingMessages {
+  readonly #send: (to: MemberId, message: RaftMessage) => void
+  #durable = NO_WRITE
+  /** Sorted, oldest first. */
+  #waiting: WaitingMessage[] = []
+
+  constructor(send: (to: MemberId, message: RaftMessage) => void) {
+    this.#send = send
+  }
+
+  send(to: MemberId, message: RaftMessage, after: WriteId): void {
+    if (after <= this.#durable) this.#send(to, message)
+    else this.#waiting.push({ to, message, after })
+  }
+
+  onDurable(write: WriteId): void {
+    this.#durable = write
+    let count = 0
+    for (const { to, message, after } of this.#waiting) {
+      if (after > write) break
+      this.#send(to, message)
+      count += 1
+    }
+    if (count > 0) this.#waiting = this.#waiting.slice(count)
+  }
+}

@@ -1,0 +1,27 @@
+import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
+import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
+import { type Identities, identitiesIn, SUPER, withIdentity } from '../znodes/identities.ts'
+
+/** Identities of one connection. All of them travel with each of its writes. */
+const IDENTITIES_MAX = 32
+const ID_BYTES_MAX = 1024
+
+/**
+ * Adds an identity to those of a connection. Null: the scheme is unknown, or the credentials are empty.
+ * @param superDigest - the `user:digest` of an administrator who may do everything.
+ */
+export function authenticated(
+  identities: Identities,
+  { scheme, auth }: Pick<RequestOf<'auth'>, 'scheme' | 'auth'>,
+  superDigest: string | null,
+): Identities | null {
+  if (scheme === 'ip') return identities // every connection shows it from its start
+  if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
+  const id = digestIdOf(auth ?? new Uint8Array(0))
+  if (id.includes('\0')) return null
+  const grown = withIdentity(id === superDigest ? withIdentity(identities, SUPER) : identities, {
+    scheme,
+    id,
+  })
+  return identitiesIn(grown).length <= IDENTITIES_MAX ? grown : null
+}

@@ -1,0 +1,50 @@
+/** The sockets of the ZooKeeper door. */
+import type { Server, Socket } from 'node:net'
+import type { Logger } from 'pino'
+import type { Address } from '../../protocol/transport.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import { MEMBER_ID } from '../../runtime/security/tree-access.ts'
+import { isMembersSocket } from '../../transport/certificates.ts'
+import { listen } from '../../transport/listen.ts'
+import { createSocketServer } from '../../transport/socket-server.ts'
+import type { ZookeeperDoor } from './service.ts'
+
+export class DoorListener {
+  readonly #door: ZookeeperDoor
+  readonly #logger: Logger
+  readonly #server: Server
+
+  /** @param tls - null: no TLS. */
+  constructor(door: ZookeeperDoor, logger: Logger, tls: NodeTls | null) {
+    this.#door = door
+    this.#logger = logger
+    // The door decides which connections get a place.
+    this.#server = createSocketServer({ tls, onSocket: (socket) => this.#onSocket(socket) })
+  }
+
+  /** Rejects as `listen` does (`EADDRINUSE`, `EACCES`). */
+  listen(address: Address): Promise<Address> {
+    return listen(this.#server, address, (err) =>
+      this.#logger.warn({ err }, 'a client could not be accepted'),
+    )
+  }
+
+  #onSocket(socket: Socket): void {
+    socket.on('error', () => {}) // `close` follows
+    const connection = this.#door.accept(socket, isMembersSocket(socket) ? [MEMBER_ID] : [])
+    if (connection === null) {
+      socket.destroy()
+      return
+    }
+    socket.setNoDelay(true)
+    socket.on('data', (chunk) => connection.onData(chunk))
+    socket.on('close', () => connection.onClosed())
+  }
+
+  /** Stops listening. Resolves when the connections, which the door closes, are gone. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve())
+    })
+  }
+}

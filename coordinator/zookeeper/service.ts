@@ -1,0 +1,457 @@
+/**
+ * The ZooKeeper door, between the clients' connections and the request queue of this coordinator. It knows
+ * the wire format and the limits of a connection, but not what requests mean. `listener.ts` has the sockets.
+ */
+
+import type { Timer } from '../../protocol/timers.ts'
+import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
+import type { Request, RequestOf, Response } from '../../protocol/zookeeper/ops.ts'
+import {
+  decodeConnectRequest,
+  decodeRequest,
+  encodeConnectResponse,
+  encodeNotification,
+  encodeReply,
+} from '../../protocol/zookeeper/packets.ts'
+import type { Id, WatcherEvent } from '../../protocol/zookeeper/records.ts'
+import { TREE } from '../../runtime/cluster-znodes.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import { HeldBytes } from '../../transport/held-bytes.ts'
+import {
+  type Identities,
+  identitiesOfAddress,
+  NOBODY,
+  SUPER,
+  showsOneOf,
+  withIdentity,
+} from '../znodes/identities.ts'
+import type { QueueEvent } from '../znodes/queue-events.ts'
+import { negotiateTimeout } from '../znodes/session-clock.ts'
+import { authenticated } from './authentication.ts'
+import {
+  ClientConnection,
+  type ClientSocket,
+  type ConnectionEvents,
+  type DoorPorts,
+} from './client-connection.ts'
+import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
+import { ConnectionPlaces } from './places.ts'
+import type { ServerSight } from './server-sight.ts'
+import { DoorTraffic } from './traffic.ts'
+
+/** The parts of the coordinator that the door needs. */
+export interface DoorServices {
+  /** Gives an event to the request queue. */
+  step(event: QueueEvent): void
+  /** Whether clients can get sessions, now or after the present election. */
+  takesClients(): boolean
+  /** Whether the tree has reached its memory limit. */
+  isFull(): boolean
+  sessionCount(): number
+  /**
+   * A number that no connection of this coordinator has had, not even before a restart; `null` if there is
+   * none.
+   */
+  nextConnection(): number | null
+  passwordOf(session: bigint): Uint8Array
+  isPasswordOf(session: bigint, password: Uint8Array | null): boolean
+  /** Data for four-letter words that the door does not have itself. */
+  sight(): Omit<ServerSight, 'connections' | 'traffic'>
+  /** Announces that the door has output for the end of this turn. */
+  touched(): void
+}
+
+export interface DoorLimits {
+  readonly sessionTimeout: { readonly minMs: number; readonly maxMs: number }
+  /** Connections of one address; 0: any number. Those with a `trusted` identity do not count. */
+  readonly maxClientConnections: number
+  /** Longest packet (`jute.maxbuffer`). */
+  readonly packetBytesMax: number
+  /** Words that are answered; `*` means all. */
+  readonly fourLetterWords: readonly string[]
+  readonly slowClientMs: number
+  /**
+   * Number of sessions in the ensemble above which only clients with a `trusted` identity can open another
+   * one.
+   */
+  readonly sessionsMax: number
+  /** Memory for unfinished requests and unread replies of all connections together. */
+  readonly heldBytesMax: number
+  /** `user:digest` of an administrator who may do everything; `null`: there is none. */
+  readonly superDigest: string | null
+  /** Identities that only processes of the cluster and its operators can show. */
+  readonly trusted: readonly Id[]
+  /** Whether clients may create TTL znodes. */
+  readonly extendedTypesEnabled: boolean
+}
+
+interface DoorOptions {
+  readonly limits: DoorLimits
+  readonly ports: DoorPorts
+  readonly logger: Logger
+  readonly services: DoorServices
+}
+
+/** Time for a new connection to send its ConnectRequest. */
+const GREETING_MS = 10_000
+/** Time for a connection without a place to show that it belongs to the cluster. */
+const TRIAL_MS = 2_000
+/** Time for a closed connection to read the rest. */
+const CLOSING_MS = 5_000
+const SWEEP_MS = 500
+const NO_PASSWORD = new Uint8Array(16)
+
+export class ZookeeperDoor {
+  readonly #options: DoorOptions
+  readonly #services: DoorServices
+  /** All connections. */
+  readonly #sockets = new Set<ClientConnection>()
+  /** Connections with a ConnectRequest, by their number in the request queue. */
+  readonly #connections = new Map<number, ClientConnection>()
+  /** Closed connections with unsent bytes, and the time at which they are given up. */
+  readonly #closing = new Map<ClientConnection, number>()
+  readonly #places: ConnectionPlaces
+  readonly #held: HeldBytes
+  /** Connections with output of this turn. */
+  readonly #dirty = new Set<ClientConnection>()
+  readonly #sweeper: Timer
+  readonly traffic = new DoorTraffic()
+
+  constructor(options: DoorOptions) {
+    this.#options = options
+    this.#services = options.services
+    this.#held = new HeldBytes(options.limits.heldBytesMax)
+    this.#places = new ConnectionPlaces(options.limits.maxClientConnections)
+    const { timers } = options.ports
+    this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
+  }
+
+  get #nowMs(): number {
+    return this.#options.ports.timers.nowMs()
+  }
+
+  get connectionCount(): number {
+    return this.#sockets.size
+  }
+
+  /** Number of requests without an answer. */
+  get outstanding(): number {
+    let sum = 0
+    for (const { traffic } of this.#connections.values()) sum += traffic.outstanding
+    return sum
+  }
+
+  /**
+   * Takes a new connection.
+   * @param shown - identities that are known before the client sends anything.
+   * @returns null if this address has too many connections. Close it then.
+   */
+  accept(socket: ClientSocket, shown: readonly Id[] = []): ClientConnection | null {
+    const { ports, limits } = this.#options
+    const { packetBytesMax, trusted } = limits
+    const connection = new ClientConnection({
+      ...{ socket, shown, ports, events: this.#connectionEvents, packetBytesMax, held: this.#held },
+    })
+    if (this.#isTrusted(identitiesOf(connection))) connection.isTrusted = true
+    else if (!this.#places.take(connection)) {
+      if (trusted.length === 0) return null
+      this.#places.try(connection)
+    }
+    this.#sockets.add(connection)
+    return connection
+  }
+
+  #isTrusted(identities: Identities): boolean {
+    return showsOneOf(identities, this.#options.limits.trusted)
+  }
+
+  /**
+   * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
+   */
+  #withRights(identities: Identities): Identities {
+    return this.#isTrusted(identities) ? withIdentity(identities, SUPER) : identities
+  }
+
+  /** Gives a connection of the cluster its place. */
+  #admit(connection: ClientConnection): void {
+    connection.isTrusted = true
+    this.#places.free(connection)
+  }
+
+  readonly #connectionEvents: ConnectionEvents = {
+    word: (connection, word, argument) => this.#answerWord(connection, word, argument),
+    packet: (connection, packet) => this.#onPacket(connection, packet),
+    malformed: (connection, reason) => this.#giveUp(connection, reason),
+    closed: (connection) => this.#onClosed(connection),
+  }
+
+  #answerWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
+    this.#countReceived(connection)
+    if (this.#places.isOnTrial(connection)) return connection.destroy()
+    const { fourLetterWords: allowed } = this.#options.limits
+    connection.end(
+      answerTo(word, argument, {
+        allowed,
+        sight: { ...this.#services.sight(), connections: [...this.#sockets], traffic: this.traffic },
+        effects: this.#wordEffects,
+      }),
+    )
+    this.#closing.set(connection, this.#nowMs + CLOSING_MS)
+  }
+
+  readonly #wordEffects: WordEffects = {
+    traceMask: TRACE_MASK,
+    resetServer: () => this.traffic.reset(),
+    resetConnections: () => {
+      for (const { traffic } of this.#sockets) traffic.reset()
+    },
+  }
+
+  #countReceived(connection: ClientConnection): void {
+    this.traffic.received += 1
+    connection.traffic.received += 1
+  }
+
+  /**
+   * Handles a packet of a connection without a place. It gets one, and its answers, when it has shown an
+   * identity of the cluster. Our clients do so right after the ConnectRequest.
+   */
+  #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
+    const packets = this.#places.heard(connection, packet)
+    if (packets === null) return connection.destroy()
+    if (packets.length === 1) return // the ConnectRequest
+    const decoded = decodeRequest(packet)
+    if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
+    const identities = authenticated(NOBODY, decoded.request, this.#options.limits.superDigest)
+    if (identities === null || !this.#isTrusted(identities)) return // it may show another one
+    this.#admit(connection)
+    for (const held of packets) this.#onPacket(connection, held)
+  }
+
+  #onPacket(connection: ClientConnection, packet: Uint8Array): void {
+    if (this.#places.isOnTrial(connection)) return this.#onTrialPacket(connection, packet)
+    this.#countReceived(connection)
+    if (connection.greeting === null) {
+      this.#onConnectRequest(connection, packet)
+      return
+    }
+    const { number } = connection.greeting
+    const decoded = decodeRequest(packet)
+    const { xid } = decoded
+    connection.traffic.began(xid, decoded.type === 'request' ? decoded.request.type : null, this.#nowMs)
+    switch (decoded.type) {
+      case 'request': {
+        const { request } = decoded
+        if (request.type === 'auth') this.#onAuth(connection, xid, request)
+        else if (createsTtl(request) && !this.#options.limits.extendedTypesEnabled)
+          this.#refuse(number, xid, ZK_ERRORS.Unimplemented, false)
+        else if (this.#services.isFull() && !this.#mayGrow(connection, request))
+          this.#refuse(number, xid, ZK_ERRORS.QuotaExceeded, false)
+        else this.#services.step({ type: 'request', connection: number, xid, request, bytes: packet.length })
+        break
+      }
+      case 'unknown-op':
+        this.#refuse(number, xid, ZK_ERRORS.Unimplemented, true)
+        break
+      case 'malformed':
+        this.#options.logger.warn({ remote: connection.remote, reason: decoded.message }, 'malformed request')
+        this.#refuse(number, xid, ZK_ERRORS.MarshallingError, false)
+        break
+    }
+    this.#services.touched()
+  }
+
+  /**
+   * Whether this write may enlarge the tree beyond its limit. A tree that exceeds the memory of one
+   * coordinator exceeds that of all, and they could not even restart. Only the cluster itself may go on: the
+   * chains depend on its znodes, which need little memory.
+   */
+  #mayGrow({ isTrusted }: ClientConnection, request: Request): boolean {
+    const ops = request.type === 'multi' ? request.ops : [request]
+    return isTrusted || ops.every((op) => !('path' in op && 'data' in op) || op.path.startsWith(`${TREE}/`))
+  }
+
+  #onAuth(connection: ClientConnection, xid: number, request: RequestOf<'auth'>): void {
+    const { greeting } = connection
+    if (greeting === null) return
+    const identities = authenticated(greeting.identities, request, this.#options.limits.superDigest)
+    if (identities !== null) {
+      greeting.identities = this.#withRights(identities)
+      if (this.#isTrusted(identities)) this.#admit(connection)
+    } else
+      this.#options.logger.warn(
+        { remote: connection.remote, scheme: request.scheme },
+        'authentication failed',
+      )
+    this.#services.step({
+      ...{ type: 'auth', connection: greeting.number, xid },
+      identities: identities && greeting.identities,
+    })
+  }
+
+  #refuse(connection: number, xid: number, err: ZkErrorCode, thenClose: boolean): void {
+    this.#services.step({ type: 'refuse', connection, xid, err, thenClose })
+  }
+
+  #onConnectRequest(connection: ClientConnection, packet: Uint8Array): void {
+    const { sessionId, password, timeoutMs, lastZxidSeen, readOnly } = decodeConnectRequest(packet)
+    const { sessionsMax, trusted } = this.#options.limits
+    if (sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax) {
+      if (trusted.length === 0) return connection.destroy()
+      this.#places.free(connection)
+      this.#places.try(connection)
+      return this.#onTrialPacket(connection, packet)
+    }
+    const number = this.#services.takesClients() ? this.#services.nextConnection() : null
+    if (number === null) {
+      connection.destroy() // the client tries the next member
+      return
+    }
+    const identities = this.#withRights(identitiesOf(connection))
+    connection.greeting = { number, readOnlyAware: readOnly !== null, identities }
+    this.#connections.set(number, connection)
+    this.#services.step({
+      type: 'connect',
+      connection: number,
+      session: sessionId,
+      passwordMatches: sessionId === 0n || this.#services.isPasswordOf(sessionId, password),
+      timeoutMs: negotiateTimeout(timeoutMs, this.#options.limits.sessionTimeout),
+      lastZxidSeen,
+      identities,
+    })
+    this.#services.touched()
+  }
+
+  isLocal(number: number): boolean {
+    return this.#connections.get(number)?.isLocal ?? false
+  }
+
+  connected(number: number, session: bigint, timeoutMs: number): void {
+    const connection = this.#connections.get(number)
+    if (connection !== undefined) {
+      connection.session = session
+      connection.timeoutMs = timeoutMs
+    }
+    this.#greet(number, session, timeoutMs, this.#services.passwordOf(session))
+  }
+
+  refused(number: number): void {
+    this.#greet(number, 0n, 0, NO_PASSWORD)
+  }
+
+  #greet(number: number, sessionId: bigint, timeoutMs: number, password: Uint8Array): void {
+    const connection = this.#taker(number)
+    if (connection === null) return
+    const readOnly = connection.greeting?.readOnlyAware ? false : null
+    this.#send(
+      connection,
+      encodeConnectResponse({ protocolVersion: 0, timeoutMs, sessionId, password, readOnly }),
+    )
+  }
+
+  reply(number: number, xid: number, zxid: number, err: ZkErrorCode, response: Response | null): void {
+    const connection = this.#taker(number)
+    if (connection === null) return
+    const answered = connection.traffic.answered(xid, zxid, this.#nowMs)
+    if (answered !== null) this.traffic.add(answered.op, answered.ms)
+    this.#send(connection, encodeReply({ xid, zxid, err }, response))
+  }
+
+  notify(number: number, event: WatcherEvent): void {
+    const connection = this.#taker(number)
+    if (connection !== null) this.#send(connection, encodeNotification(event))
+  }
+
+  /**
+   * Finds the connection for a reply. Null: it is closed, or has too many unread replies; then the reply is
+   * not even encoded.
+   */
+  #taker(number: number): ClientConnection | null {
+    const connection = this.#connections.get(number)
+    if (connection === undefined || connection.isEnded) return null
+    if (!connection.isOverfull) return connection
+    this.#giveUp(connection, 'its output is full: it does not read')
+    return null
+  }
+
+  #send(connection: ClientConnection, packet: Uint8Array): void {
+    this.traffic.sent += 1
+    connection.traffic.sent += 1
+    connection.send(packet)
+    this.#dirty.add(connection)
+    this.#services.touched()
+  }
+
+  pause(number: number): void {
+    this.#connections.get(number)?.pause()
+  }
+
+  resume(number: number): void {
+    this.#connections.get(number)?.resume()
+  }
+
+  /** Ends a connection after its replies have been sent. */
+  close(number: number): void {
+    const connection = this.#connections.get(number)
+    if (connection === undefined) return
+    this.#connections.delete(number)
+    this.#dirty.delete(connection)
+    connection.end()
+    this.#closing.set(connection, this.#nowMs + CLOSING_MS)
+  }
+
+  /** Ends a connection at once, because the outcome of its requests is unknown. */
+  drop(number: number): void {
+    this.#connections.get(number)?.destroy()
+  }
+
+  /** Sends the output at the end of a turn. */
+  flush(): void {
+    for (const connection of this.#dirty) {
+      if (connection.isOverfull) this.#giveUp(connection, 'its output is full: it does not read')
+      else connection.flush()
+    }
+    this.#dirty.clear()
+  }
+
+  /** Closes one connection and writes one line into the log. */
+  #giveUp(connection: ClientConnection, reason: string): void {
+    this.#options.logger.warn({ remote: connection.remote, reason }, 'client connection closed')
+    connection.destroy()
+  }
+
+  #onClosed(connection: ClientConnection): void {
+    this.#sockets.delete(connection)
+    this.#closing.delete(connection)
+    this.#dirty.delete(connection)
+    this.#places.free(connection)
+    const number = connection.greeting?.number
+    if (number === undefined || !this.#connections.delete(number)) return
+    this.#services.step({ type: 'connection-lost', connection: number })
+    this.#services.touched()
+  }
+
+  #sweep(nowMs: number): void {
+    for (const connection of this.#sockets) {
+      if (this.#places.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS) connection.destroy()
+      const stuckSinceMs = connection.stuckSinceMs ?? nowMs
+      if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
+        this.#giveUp(connection, 'it has not said what it wants')
+      else if (nowMs - stuckSinceMs > this.#options.limits.slowClientMs)
+        this.#giveUp(connection, 'it does not read its replies')
+      else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
+    }
+  }
+
+  stop(): void {
+    this.#sweeper.cancel()
+    for (const connection of this.#sockets) connection.destroy()
+  }
+}
+
+const identitiesOf = ({ shown, address }: ClientConnection): Identities =>
+  shown.reduce(withIdentity, identitiesOfAddress(address))
+
+const createsTtl = (request: Request): boolean =>
+  request.type === 'createTTL' ||
+  (request.type === 'multi' && request.ops.some(({ type }) => type === 'createTTL'))

@@ -1,0 +1,142 @@
+/** Counts the traffic of the door and its latencies: for each connection, for each operation, and for all. */
+import type { OpName } from '../../protocol/zookeeper/ops.ts'
+import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
+
+/** ZooKeeper's names in the field `lop`. */
+const SHORT_NAMES: Partial<Record<OpName, string>> = {
+  create: 'CREA',
+  create2: 'CREA',
+  delete: 'DELE',
+  exists: 'EXIS',
+  getData: 'GETD',
+  setData: 'SETD',
+  getChildren: 'GETC',
+  getChildren2: 'GETC',
+  sync: 'SYNC',
+  ping: 'PING',
+  check: 'CHEC',
+  multi: 'MULT',
+  setWatches: 'SETW',
+  setWatches2: 'STW2',
+  addWatch: 'ADDW',
+  removeWatches: 'REMW',
+  checkWatches: 'CHKW',
+  createContainer: 'CREA',
+  createTTL: 'CREA',
+  multiRead: 'MLTR',
+  getACL: 'GETA',
+  setACL: 'SETA',
+  getEphemerals: 'GETE',
+  getAllChildrenNumber: 'GACN',
+  whoAmI: 'WHOA',
+  reconfig: 'RECO',
+  auth: 'AUTH',
+  closeSession: 'CLOS',
+}
+
+/** A request without an answer. They are kept in the order of their arrival. */
+interface Waiting {
+  readonly xid: number
+  /** `null`: the request could not be read. */
+  readonly op: OpName | null
+  readonly sinceMs: number
+}
+
+/** The numbers of one connection. Times are those of the process's monotonic clock. */
+export class ConnectionTraffic {
+  received = 0
+  sent = 0
+  /** `NA` before the first request. */
+  lastOperation = 'NA'
+  lastXid = -1
+  lastZxid = 0
+  lastReplyMs = 0
+  lastLatencyMs = 0
+  readonly latency = new Latency()
+  #waiting: Waiting[] = []
+  /** Number of answered requests at the front of `#waiting`, which are removed now and then. */
+  #answered = 0
+
+  get outstanding(): number {
+    return this.#waiting.length - this.#answered
+  }
+
+  began(xid: number, op: OpName | null, nowMs: number): void {
+    this.#waiting.push({ xid, op, sinceMs: nowMs })
+  }
+
+  /** @returns the operation that was answered, and its latency; `null` if there was no request. */
+  answered(
+    xid: number,
+    zxid: number,
+    nowMs: number,
+  ): { readonly op: OpName | null; readonly ms: number } | null {
+    const waiting = this.#take(xid)
+    if (waiting === null) return null
+    const ms = Math.max(0, nowMs - waiting.sinceMs)
+    if (waiting.op !== null) this.lastOperation = SHORT_NAMES[waiting.op] ?? waiting.op
+    this.lastXid = xid
+    this.lastZxid = zxid
+    this.lastReplyMs = nowMs
+    this.lastLatencyMs = ms
+    this.latency.add(ms)
+    return { op: waiting.op, ms }
+  }
+
+  #take(xid: number): Waiting | null {
+    const next = this.#waiting[this.#answered]
+    if (next?.xid !== xid) {
+      // An authentication may be answered before earlier requests.
+      const place = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
+      return place < 0 ? null : (this.#waiting.splice(place, 1)[0] ?? null)
+    }
+    this.#answered += 1
+    if (this.#answered === this.#waiting.length || this.#answered >= 1024) {
+      this.#waiting.splice(0, this.#answered)
+      this.#answered = 0
+    }
+    return next
+  }
+
+  /** Sets all numbers to zero. Unanswered requests stay. */
+  reset(): void {
+    this.received = 0
+    this.sent = 0
+    this.lastOperation = 'NA'
+    this.lastXid = -1
+    this.lastZxid = 0
+    this.lastReplyMs = 0
+    this.lastLatencyMs = 0
+    this.latency.reset()
+  }
+}
+
+/** The numbers of all connections since the door opened, or since the last reset. */
+export class DoorTraffic {
+  received = 0
+  sent = 0
+  readonly latency = new Latency()
+  readonly #byOperation = new Map<OpName, LatencyHistogram>()
+
+  add(op: OpName | null, ms: number): void {
+    this.latency.add(ms)
+    if (op === null) return
+    let histogram = this.#byOperation.get(op)
+    if (histogram === undefined) {
+      histogram = new LatencyHistogram()
+      this.#byOperation.set(op, histogram)
+    }
+    histogram.add(ms)
+  }
+
+  get byOperation(): ReadonlyMap<OpName, LatencyHistogram> {
+    return this.#byOperation
+  }
+
+  reset(): void {
+    this.received = 0
+    this.sent = 0
+    this.latency.reset()
+    this.#byOperation.clear()
+  }
+}

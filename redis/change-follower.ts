@@ -1,0 +1,351 @@
+/**
+ * Follows the change feed for keyspace events and client-side caching, while a client needs it: that of all
+ * chains at a proxy, otherwise that of the chains whose reads this server answers.
+ *
+ * A silent feed proves nothing, because its replica may be cut off or far behind. So the follower also makes
+ * a strong read of each chain twice a second. When the feed has reached the commit point of that read, every
+ * change that was acknowledged before the read began has been passed on: the chain is *confirmed* up to that
+ * time. Listeners act when the last confirmation is too old.
+ */
+import type { FeedItem } from '../client/chain-feed.ts'
+import { ChangeFeed } from '../client/change-feed.ts'
+import { sleep } from '../client/sleep.ts'
+import { type ChainConfig, isUnused, lastMoveOf } from '../protocol/chain-config.ts'
+import type { ChangesResult, ReadResult } from '../protocol/commands.ts'
+import { StoreError } from '../protocol/errors.ts'
+import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
+import {
+  ALL_SLOTS,
+  joinRanges,
+  rangesHave,
+  rangesHaveAll,
+  rangesWithout,
+  SLOT_COUNT,
+  type SlotRange,
+  slotOf,
+} from '../protocol/slots.ts'
+import type { EventLoop, Timer } from '../protocol/timers.ts'
+import { ask, configOf, mapOf, slotsOf } from './chain-access.ts'
+import type { RedisStore } from './store.ts'
+import type { Topology } from './topology.ts'
+
+export interface ChangeListener {
+  /** Whether any client needs the changes now. */
+  readonly isListening: boolean
+  /** The steps that one change can cost, for all clients together. Absent: few. */
+  readonly fanOut?: number
+  /** Receives committed changes. Those of one key come in their order. */
+  onChanges(items: readonly FeedItem[]): void
+  /** Some changes will never be passed on: of this chain, or of any chain if it is null. */
+  onLost(chain: ChainId | null): void
+  /**
+   * The changes of more slots are followed from now on.
+   * @param added - their chain, if the feed has only now begun there, so that it lacks earlier changes.
+   */
+  onBegun(added: ChainId | null): void
+  /** Called ten times a second, to look at `silentMs`. */
+  onTick(): void
+}
+
+/** How far the feed of one chain is known to be complete. */
+interface Progress {
+  confirmedAtMs: number
+  /** The strong read that is under way, or whose commit point `at` the feed has not reached yet. */
+  probe: { readonly beganAtMs: number; at: number | null } | null
+  nextProbeAtMs: number
+}
+
+interface FollowerDoor {
+  readonly store: RedisStore
+  readonly topology: Topology
+  readonly proxies: boolean
+  readonly ports: EventLoop
+  readonly onBug: (error: unknown) => void
+}
+
+const TICK_MS = 100
+const PROBE_MS = 500
+/** Longest wait for a page. Entries without visible changes only advance the feed when this wait ends. */
+const WAIT_MS = asMillis(500)
+const RETRY_MS = 20
+/** Longest time that a new listener waits for the feed to begin. */
+const BEGIN_MS = 2_000
+/** The feed goes on for this long without listeners, so that one that reconnects finds it running. */
+const LINGER_MS = 5_000
+/** Changes that are passed on in one piece. */
+const BATCH = 100
+/** A batch is smaller where it could cost the listeners more steps than this. */
+const BATCH_STEPS = 20_000
+const ALL = asKey('')
+/** Hardly any key follows this one, so the page of a probe is empty. */
+const LAST_KEY = asKey('\xff'.repeat(16))
+
+export class ChangeFollower {
+  readonly listeners: ChangeListener[] = []
+  /** False in a cluster whose replication protocol has no change feed. */
+  readonly isSupported: boolean
+  readonly #door: FollowerDoor
+  #feed: ChangeFeed | null = null
+  #ticker: Timer | null = null
+  #neededAtMs = 0
+  readonly #progress = new Map<ChainId, Progress>()
+  /** The slots whose changes are followed, also into other chains. */
+  #followed: readonly SlotRange[] = []
+  /** The version up to which each slot's changes were passed on, or came before the feed. */
+  readonly #passed = new Float64Array(SLOT_COUNT)
+  /** The chains that existed before all slots were followed. All changes of any other chain are new. */
+  readonly #oldChains = new Set<ChainId>()
+  /** Whether a change was taken from the feed and waits for the scheduler. */
+  #holdsChange = false
+  #beginByMs = 0
+  #waiting: (() => void)[] = []
+  #closed = false
+
+  constructor(door: FollowerDoor) {
+    this.#door = door
+    this.isSupported = door.store.view.hasChains
+  }
+
+  /** Begins to follow the changes, unless it does so already. */
+  begin(): void {
+    this.#neededAtMs = this.#nowMs
+    if (this.#ticker !== null || this.#closed) return
+    this.#beginByMs = this.#nowMs + BEGIN_MS
+    this.#ticker = this.#door.ports.timers.every(TICK_MS, () => this.#onTick())
+    this.#probeChains()
+  }
+
+  /** Begins, and resolves when later changes are sure to be passed on, or after `BEGIN_MS`. Null: no wait. */
+  untilBegun(): Promise<void> | null {
+    this.begin()
+    return this.#isWorthWaiting ? new Promise((resolve) => this.#waiting.push(resolve)) : null
+  }
+
+  /** Whether a change of the key after this version may have been passed on already, or never will be. */
+  hasPassed(key: Key, version: number): boolean {
+    const slot = slotOf(key)
+    return version < (this.#passed[slot] ?? 0) || !rangesHave(this.#followed, slot)
+  }
+
+  /** The age of the oldest confirmation of these chains. Default: of all that are followed. */
+  silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
+    const ages = configs
+      .filter((config) => !isUnused(config))
+      .map(({ chain }) => this.#nowMs - (this.#progress.get(chain)?.confirmedAtMs ?? this.#nowMs))
+    return Math.max(0, ...ages)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#stop()
+  }
+
+  get #nowMs(): number {
+    return this.#door.ports.timers.nowMs()
+  }
+
+  get #wanted(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#door
+    if (proxies) return store.chains.filter(({ removed }) => !removed)
+    return topology.routes.filter(({ isReader }) => isReader).map(({ config }) => config)
+  }
+
+  get #isWorthWaiting(): boolean {
+    if (!this.isSupported || this.#ticker === null || this.#nowMs >= this.#beginByMs) return false
+    return !rangesHaveAll(this.#followed, slotsOf(this.#wanted))
+  }
+
+  #releaseWaiting(): void {
+    if (this.#waiting.length > 0 && !this.#isWorthWaiting) for (const go of this.#waiting.splice(0)) go()
+  }
+
+  #onTick(): void {
+    if (this.listeners.some(({ isListening }) => isListening)) this.#neededAtMs = this.#nowMs
+    if (this.#nowMs - this.#neededAtMs > LINGER_MS) return this.#stop()
+    this.#dropChains()
+    this.#confirm()
+    this.#probeChains()
+    for (const listener of this.listeners) listener.onTick()
+    this.#releaseWaiting()
+  }
+
+  #stop(): void {
+    this.#ticker?.cancel()
+    this.#ticker = null
+    this.#closeFeed()
+    this.#progress.clear()
+    this.#forgetSlots()
+    this.#releaseWaiting()
+  }
+
+  #closeFeed(): void {
+    this.#feed?.close()
+    this.#feed = null
+    this.#oldChains.clear()
+    this.#passed.fill(0) // versions begin anew after a reset of a chain
+  }
+
+  #forgetSlots(): void {
+    this.#followed = []
+    for (const progress of this.#progress.values()) progress.probe = null
+  }
+
+  /** Tells the listeners of a gap. The next probes find out which slots are still followed. */
+  #lose(chain: ChainId | null): void {
+    this.#forgetSlots()
+    this.#beginByMs = this.#nowMs + BEGIN_MS
+    for (const listener of this.listeners) listener.onLost(chain)
+  }
+
+  /** Gives up the chains that this server has left. The feed of a removed chain ends by itself. */
+  #dropChains(): void {
+    const wanted = this.#wanted
+    for (const chain of this.#progress.keys()) {
+      if (wanted.some((config) => config.chain === chain)) continue
+      this.#progress.delete(chain)
+      if (configOf(this.#door.store, chain)?.removed) continue
+      this.#feed?.remove(chain)
+      this.#lose(chain)
+    }
+  }
+
+  #probeChains(): void {
+    const nowMs = this.#nowMs
+    for (const config of this.#wanted) {
+      const { chain } = config
+      if (!this.#followsAll) this.#oldChains.add(chain)
+      const progress = this.#progress.get(chain) ?? {
+        confirmedAtMs: nowMs,
+        probe: null,
+        nextProbeAtMs: nowMs,
+      }
+      this.#progress.set(chain, progress)
+      if (this.isSupported && progress.probe === null && nowMs >= progress.nextProbeAtMs)
+        this.#probe(config, progress).catch(this.#door.onBug)
+    }
+  }
+
+  get #followsAll(): boolean {
+    return this.#door.proxies && rangesHaveAll(this.#followed, ALL_SLOTS)
+  }
+
+  /** Reads the commit point of a chain. The chain refuses if its slots are not those of `config`. */
+  async #probe(config: ChainConfig, progress: Progress): Promise<void> {
+    const { store } = this.#door
+    const { chain } = config
+    const probe: Progress['probe'] = { beganAtMs: this.#nowMs, at: null }
+    progress.probe = probe
+    const command = {
+      type: 'scan',
+      prefix: ALL,
+      after: LAST_KEY,
+      limit: 1,
+      lastMove: lastMoveOf(config),
+    } as const
+    const page = await ask<ReadResult>(store, (done) => store.read(chain, command, done)).catch(
+      (error: unknown) => {
+        if (error instanceof StoreError) return null
+        throw error
+      },
+    )
+    if (this.#progress.get(chain)?.probe !== probe) return // changes were lost meanwhile
+    if (page === null) {
+      progress.probe = null
+      return
+    }
+    probe.at = page.at
+    progress.nextProbeAtMs = probe.beganAtMs + PROBE_MS
+    this.#feed ??= this.#openFeed()
+    const added = this.#feed.has(chain) ? null : chain
+    if (this.#isNew(chain)) this.#feed.addNew(chain)
+    else this.#feed.add({ chain, fromSeq: page.at + 1, snapshot: false })
+    if (!this.#followSlots(config.slots, page.at)) return
+    for (const listener of this.listeners) listener.onBegun(added)
+    this.#releaseWaiting()
+  }
+
+  #isNew(chain: ChainId): boolean {
+    return this.#followsAll && !this.#oldChains.has(chain)
+  }
+
+  /** Notes that every change of these slots after a version is in the feed. @returns whether that is news. */
+  #followSlots(slots: readonly SlotRange[], version: number): boolean {
+    const added = rangesWithout(slots, this.#followed)
+    for (const [first, last] of added) for (let slot = first; slot <= last; slot++) this.#pass(slot, version)
+    this.#followed = joinRanges([...this.#followed, ...added])
+    return added.length > 0
+  }
+
+  #pass(slot: number, version: number): void {
+    this.#passed[slot] = Math.max(version, this.#passed[slot] ?? 0)
+  }
+
+  #confirm(): void {
+    if (this.#holdsChange) return
+    for (const [chain, progress] of this.#progress) {
+      const { probe } = progress
+      if (probe?.at == null || this.#feed?.hasShown(chain, probe.at) !== true) continue
+      progress.confirmedAtMs = probe.beganAtMs
+      progress.probe = null
+    }
+  }
+
+  #openFeed(): ChangeFeed {
+    const { store, ports, onBug } = this.#door
+    const feed: ChangeFeed = new ChangeFeed([], {
+      prefix: ALL,
+      waitMs: WAIT_MS,
+      map: mapOf(store, () => []), // the probes add the chains
+      askChanges: (chain, command) =>
+        ask<ChangesResult>(store, (done) => store.changes(chain, { heedsMoves: true, ...command }, done)),
+      // This feed begins without a snapshot.
+      readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
+      readMembers: async function* () {},
+      pause: () => sleep(ports.timers, RETRY_MS),
+      onUnknownChain: (from, to) => {
+        if (feed !== this.#feed) return
+        if (this.#isNew(to)) feed.addNew(to)
+        else this.#lose(from)
+      },
+    })
+    this.#passOn(feed).catch((error: unknown) => {
+      if (!(error instanceof StoreError)) return onBug(error)
+      if (feed !== this.#feed) return
+      this.#closeFeed()
+      this.#lose(null)
+    })
+    return feed
+  }
+
+  /** Passes the changes on as client work, so that they share the event loop with the connections. */
+  async #passOn(feed: ChangeFeed): Promise<void> {
+    const queue = this.#door.store.scheduler.queue()
+    for (let first = await feed.next(); first !== null; first = await feed.next()) {
+      let next: FeedItem | null = first
+      this.#holdsChange = true
+      await new Promise<void>((resolve) =>
+        queue.add(() => {
+          this.#holdsChange = false
+          while (next !== null && feed === this.#feed) {
+            this.#passBatch(feed, next)
+            next = queue.isOver ? null : feed.take()
+          }
+          this.#confirm()
+          resolve()
+        }),
+      )
+    }
+  }
+
+  #passBatch(feed: ChangeFeed, first: FeedItem): void {
+    const items = [first]
+    const countMax = Math.min(BATCH, ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut))
+    while (items.length < countMax) {
+      const item = feed.take()
+      if (item === null) break
+      items.push(item)
+    }
+    for (const { change } of items) this.#pass(slotOf(change.key), change.seq)
+    for (const listener of this.listeners) listener.onChanges(items)
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * The subscriptions at this server. As in Redis Cluster, a published message goes to all servers at most
+ * once, and is not stored. Keyspace events do not travel: each server reads them from the changefeed.
+ */
+
+import { ANYBODY, ownerOf } from '../protocol/access.ts'
+import { KEY_BYTES_MAX } from '../protocol/limits.ts'
+import type { Scheduler } from '../server/scheduler.ts'
+import { UserShares } from '../transport/user-shares.ts'
+import { type ClientState, KINDS, type Kind } from './client-state.ts'
+import { Deliveries, type Delivery, type Message } from './deliveries.ts'
+import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from './glob.ts'
+import { ReplyError } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+
+/** The bytes of a message before its texts: its kind, and the length of the channel's name. */
+const HEAD_BYTES = 5
+/** The kinds of channels to which a message can be published, by their number in a message. */
+const PUBLISHED = ['channels', 'shardChannels'] as const
+const EVENTS = '__key'
+
+/** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
+const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
+/** Memory for a subscription besides its name; an estimate. */
+const PLACE_BYTES = 100
+/**
+ * Limits for all connections together. Patterns have a lower one, because each costs time at every message.
+ */
+const NAMES_BYTES_MAX = 512 * 1024 * 1024
+const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
+
+/** A message is delivered at once if that takes at most this long, by the estimates below. */
+const QUICK_US = 5000
+/** Time to tell one subscriber, besides the bytes. */
+const SEND_US = 10
+const BYTES_PER_US = 512
+/** Pairs of a pattern's and a channel's characters that are compared in a microsecond. */
+const COMPARISONS_PER_US = 200
+
+/** Whether such a subscription may receive keyspace events. */
+export function isOfEvents(kind: Kind, name: string): boolean {
+  if (kind === 'shardChannels') return false
+  if (kind === 'channels') return name.startsWith(EVENTS)
+  const prefix = prefixOf(name)
+  return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
+}
+
+export class Channels {
+  readonly #tellOthers: (body: Uint8Array) => void
+  readonly #scheduler: Scheduler
+  readonly #deliveries: Deliveries
+  #patternSubscriptions = 0
+  /** Bytes of all different patterns. */
+  #patternBytes = 0
+  readonly #subscribers: Readonly<Record<Kind, Map<string, Set<ClientState>>>> = {
+    channels: new Map(),
+    patterns: new Map(),
+    shardChannels: new Map(),
+  }
+  /** The user for whom the subscriptions of a client count: the one who made the first of them. */
+  readonly #owners = new Map<ClientState, string>()
+  readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
+  readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
+  /** Number of names and patterns that may receive keyspace events. */
+  #eventNames = 0
+  /** Called when the first client may have subscribed to keyspace events. */
+  onEventsWanted: () => void = () => {}
+
+  constructor(tellOthers: (body: Uint8Array) => void, scheduler: Scheduler) {
+    this.#tellOthers = tellOthers
+    this.#scheduler = scheduler
+    this.#deliveries = new Deliveries(scheduler, {
+      deliver: (message) => this.#deliver(message),
+      onLost: (messages) => this.#onLost(messages),
+    })
+  }
+
+  /** @throws {ReplyError} the name is too long, or the user has too many subscriptions. */
+  subscribe(client: ClientState, kind: Kind, name: string): void {
+    const names = client.subscriptions[kind]
+    if (names.has(name)) return
+    checkName(kind, name)
+    const owner = this.#owners.get(client) ?? ownerOf(client.principal ?? ANYBODY)
+    if (!this.#sharesOf(kind).take(owner, name.length + PLACE_BYTES))
+      throw new ReplyError('ERR too many subscriptions of this user at this server')
+    this.#owners.set(client, owner)
+    names.add(name)
+    if (kind === 'patterns') this.#patternSubscriptions++
+    const map = this.#subscribers[kind]
+    const clients = map.get(name)
+    if (clients !== undefined) return void clients.add(client)
+    map.set(name, new Set([client]))
+    if (kind === 'patterns') this.#patternBytes += name.length
+    if (isOfEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
+  }
+
+  unsubscribe(client: ClientState, kind: Kind, name: string): void {
+    if (!client.subscriptions[kind].delete(name)) return
+    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + PLACE_BYTES)
+    const clients = this.#subscribers[kind].get(name)
+    clients?.delete(client)
+    if (kind === 'patterns') this.#patternSubscriptions--
+    if (clients?.size !== 0) return
+    this.#subscribers[kind].delete(name)
+    if (kind === 'patterns') this.#patternBytes -= name.length
+    if (isOfEvents(kind, name)) this.#eventNames--
+  }
+
+  forget(client: ClientState): void {
+    for (const kind of KINDS)
+      for (const name of client.subscriptions[kind]) this.unsubscribe(client, kind, name)
+    this.#owners.delete(client)
+  }
+
+  #sharesOf(kind: Kind): UserShares {
+    return kind === 'patterns' ? this.#patternShares : this.#nameShares
+  }
+
+  /** Whether any client at this server may receive keyspace events. */
+  get eventsWanted(): boolean {
+    return this.#eventNames > 0
+  }
+
+  get eventSubscribers(): ReadonlySet<ClientState> {
+    const found = new Set<ClientState>()
+    for (const kind of KINDS)
+      for (const [name, clients] of this.#subscribers[kind])
+        if (isOfEvents(kind, name)) for (const client of clients) found.add(client)
+    return found
+  }
+
+  /** Sends a message that `messageBytes` has made to all servers. @returns as `tell` does. */
+  publish(body: Uint8Array): number {
+    this.#tellOthers(body)
+    return this.onTold(body)
+  }
+
+  /**
+   * Publishes a message that cannot be delivered at once, and resolves to the number of its receivers here.
+   * So its publisher is held back. Null: nothing was done, because `publish` is quick.
+   */
+  publishSlowly(body: Uint8Array): Promise<number> | null {
+    const message = messageIn(body)
+    if (message === null || !this.#mustWait(message)) return null
+    this.#tellOthers(body)
+    return new Promise((resolve) => this.#deliveries.add(message, resolve))
+  }
+
+  /** Handles a message from another server. @returns as `tell` does. */
+  onTold(body: Uint8Array): number {
+    const message = messageIn(body)
+    return message === null ? 0 : this.tell(message.kind, message.channel, message.payload)
+  }
+
+  /**
+   * Sends a message to the subscribers at this server: now, or behind the messages that wait.
+   *
+   * @returns their number. It leaves out patterns if the message waits, and they take long to compare.
+   */
+  tell(kind: Message['kind'], channel: string, payload: Uint8Array): number {
+    const message = { kind, channel, payload }
+    if (!this.#mustWait(message)) return finish(this.#deliver(message))
+    this.#deliveries.add(message)
+    let count = this.#subscribers[kind].get(channel)?.size ?? 0
+    if (kind === 'channels' && this.#scheduler.current !== null && this.#comparingUs(channel) <= QUICK_US)
+      for (const [pattern, { size }] of this.#subscribers.patterns)
+        if (matchesGlob(pattern, channel)) count += size
+    return count
+  }
+
+  /** Whether a message may have receivers, and the running queue has no time for them. */
+  #mustWait({ kind, channel, payload }: Message): boolean {
+    const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
+    const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
+    if (receiversMax === 0) return false
+    if (!this.#deliveries.isEmpty || (this.#scheduler.current?.isOver ?? true)) return true
+    const sendingUs = receiversMax * (SEND_US + payload.length / BYTES_PER_US)
+    return sendingUs + (byPattern === 0 ? 0 : this.#comparingUs(channel)) > QUICK_US
+  }
+
+  /** The longest time that all patterns can take for this channel. */
+  #comparingUs(channel: string): number {
+    return (this.#patternBytes * (channel.length + 1)) / COMPARISONS_PER_US
+  }
+
+  *#deliver({ kind, channel, payload }: Message): Delivery {
+    let count = 0
+    const word = kind === 'channels' ? 'message' : 'smessage'
+    // These are copies, because a client that subscribes again and again must not keep a delivery going.
+    for (const client of [...(this.#subscribers[kind].get(channel) ?? [])]) {
+      if (!client.subscriptions[kind].has(channel)) continue
+      client.say((reply) => sayMessage(reply, [word, channel], payload))
+      count++
+      yield
+    }
+    if (kind === 'shardChannels') return count
+    for (const [pattern, clients] of [...this.#subscribers.patterns]) {
+      for (const client of matchesGlob(pattern, channel) ? [...clients] : []) {
+        if (!clients.has(client)) continue
+        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], payload))
+        count++
+        yield
+      }
+      yield
+    }
+    return count
+  }
+
+  /** Redis has no message for a gap, so a subscriber that may have missed something is disconnected. */
+  #onLost(messages: readonly Message[]): void {
+    const groups = new Set(messages.map(({ kind, channel }) => this.#subscribers[kind].get(channel)))
+    const clients = [...groups, ...this.#subscribers.patterns.values()].flatMap((group) => [...(group ?? [])])
+    for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
+  }
+
+  /** The names with subscribers at the port of this client. Each port is a node of its own to clients. */
+  *names(asker: ClientState, kind: Kind): Generator<string, void> {
+    for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
+  }
+
+  /** Counts the subscribers at the port of this client. */
+  count({ follows }: ClientState, kind: Kind, name: string): number {
+    let count = 0
+    for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++
+    return count
+  }
+}
+
+/** Makes the bytes of a message as it travels. @throws {ReplyError} the name of the channel is too long. */
+export function messageBytes(
+  kind: 'channels' | 'shardChannels',
+  channel: string,
+  message: Uint8Array,
+): Uint8Array {
+  checkName(kind, channel)
+  const body = new Uint8Array(HEAD_BYTES + channel.length + message.length)
+  body[0] = PUBLISHED.indexOf(kind)
+  new DataView(body.buffer).setUint32(1, channel.length)
+  for (let i = 0; i < channel.length; i++) body[HEAD_BYTES + i] = channel.charCodeAt(i)
+  body.set(message, HEAD_BYTES + channel.length)
+  return body
+}
+
+/** Reads what `messageBytes` has made; null: these are other bytes. */
+function messageIn(body: Uint8Array): Message | null {
+  const kind = PUBLISHED[body[0] ?? -1]
+  if (kind === undefined || body.length < HEAD_BYTES) return null
+  const length = Math.min(new DataView(body.buffer, body.byteOffset).getUint32(1), body.length - HEAD_BYTES)
+  const channel = Buffer.from(body.buffer, body.byteOffset + HEAD_BYTES, length).toString('latin1')
+  return { kind, channel, payload: body.subarray(HEAD_BYTES + length) }
+}
+
+function finish(delivery: Delivery): number {
+  for (;;) {
+    const step = delivery.next()
+    if (step.done) return step.value
+  }
+}
+
+function checkName(kind: Kind, name: string): void {
+  const [what, most] = kind === 'patterns' ? ['pattern', PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
+  if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
+}
+
+function sayMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {
+  reply.push(words.length + 1)
+  for (const word of words) reply.text(word)
+  reply.bulk(message)
+}

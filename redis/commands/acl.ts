@@ -1,0 +1,122 @@
+/** ACL shows the cluster's users as Redis would. The coordinators keep them; nothing here can change them. */
+import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
+import { checkArity } from '../command.ts'
+import { int64 } from '../numbers.ts'
+import { refusalOf } from '../permissions.ts'
+import { ReplyError } from '../reply-error.ts'
+import { Args } from '../request-reader.ts'
+import type { RedisSession, Serve, SessionCommand } from '../session.ts'
+import { CATEGORIES, categoriesOf } from './categories.ts'
+import { container, refusing, type Subcommands, sayNone } from './container.ts'
+
+const GENERATED_BITS = 256
+const GENERATED_BITS_MAX = 4096
+
+const COMMANDS_OF = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
+
+/** One grant in the words of Redis: which commands, on which keys, on which channels. */
+interface Rule {
+  readonly commands: string
+  readonly keys: string
+  readonly channels: string
+}
+
+const NO_RULE: Rule = { commands: '-@all', keys: '', channels: '' }
+
+function ruleOf({ role, prefix }: Grant): Rule {
+  const pattern = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`
+  return { commands: COMMANDS_OF[role], keys: `~${pattern}`, channels: `&${pattern}` }
+}
+
+const textOfRule = ({ commands, keys, channels }: Rule): string =>
+  [keys, channels === '&*' ? channels : `resetchannels ${channels}`.trim(), commands]
+    .filter((part) => part !== '')
+    .join(' ')
+
+/** A user as a line of Redis's users.acl, without a password. */
+function lineOf({ name, grants }: Principal): string {
+  const [first = NO_RULE, ...others] = grants.map(ruleOf)
+  const selectors = others.map((rule) => `(${textOfRule(rule)})`)
+  return ['user', name, 'on', ...flagsOf(name), textOfRule(first), ...selectors].join(' ')
+}
+
+const flagsOf = (name: string): readonly string[] => (name === ANYBODY.name ? ['nopass'] : [])
+
+function userNamed(session: RedisSession, name: string): Principal | null {
+  return session.door.access.users().find((user) => user.name === name) ?? null
+}
+
+const getUser: Serve = (session, args, reply) => {
+  const user = userNamed(session, args.text(2))
+  if (user === null) return reply.null()
+  const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
+  const flags = ['on', ...(session.door.access.initial === null ? [] : flagsOf(user.name))]
+  reply.map(6)
+  reply.text('flags')
+  reply.textSet(flags)
+  reply.pairs({ passwords: [], ...first })
+  reply.text('selectors')
+  reply.array(others.length)
+  for (const rule of others) reply.fields({ ...rule })
+}
+
+const dryRun: Serve = (session, args, reply) => {
+  const user = userNamed(session, args.text(2))
+  if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
+  const name = args.text(3)
+  const command = session.door.commands.get(name.toLowerCase())
+  if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
+  const asked = Args.of(args.texts(3))
+  checkArity(command, asked, command.name)
+  const refusal = refusalOf(user, command, asked)
+  if (refusal === null) reply.ok()
+  else reply.text(refusal.dryRun)
+}
+
+const categories: Serve = ({ door }, args, reply) => {
+  if (args.count === 2) return reply.texts(CATEGORIES)
+  const wanted = args.lower(2)
+  if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
+  const found = [...door.commands.values()].filter((command) => categoriesOf(command).includes(`@${wanted}`))
+  reply.texts(found.map(({ name }) => name))
+}
+
+/** Makes a random password, for `catenary user add --password-file -` for example. */
+const generate: Serve = ({ door }, args, reply) => {
+  const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
+  if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
+    throw new ReplyError(
+      'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
+    )
+  const digits = Math.ceil(Number(bits) / 4)
+  reply.text(Buffer.from(door.ports.randomBytes(digits)).toString('hex').slice(0, digits))
+}
+
+const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')
+
+const ACL: Subcommands = {
+  whoami: { arity: 2, serve: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
+  users: {
+    arity: 2,
+    serve: ({ door }, _, reply) => reply.texts(door.access.users().map(({ name }) => name)),
+  },
+  list: { arity: 2, serve: ({ door }, _, reply) => reply.texts(door.access.users().map(lineOf)) },
+  getuser: { arity: 3, serve: getUser },
+  cat: { arity: -2, serve: categories },
+  dryrun: { arity: -4, serve: dryRun },
+  genpass: { arity: -2, serve: generate },
+  log: { arity: -2, serve: sayNone },
+  setuser: keptElsewhere,
+  deluser: keptElsewhere,
+  load: keptElsewhere,
+  save: keptElsewhere,
+}
+
+export const ACL_COMMANDS: readonly SessionCommand[] = [
+  {
+    ...container('acl', ACL),
+    flags: ['admin', 'noscript', 'loading', 'stale'],
+    group: 'server',
+    summary: 'Users, and who this is.',
+  },
+]

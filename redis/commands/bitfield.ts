@@ -1,0 +1,148 @@
+/** BITFIELD: integers of 1 to 64 bits at any place in a value. */
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
+import { int64, toInt64 } from '../numbers.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { KEEP } from '../space.ts'
+import { bitAt } from './bits.ts'
+
+const EMPTY = new Uint8Array(0)
+const OVERFLOWS = ['WRAP', 'SAT', 'FAIL'] as const
+type Overflow = (typeof OVERFLOWS)[number]
+
+interface Field {
+  readonly isSigned: boolean
+  readonly bits: number
+  /** Position of its first bit. */
+  readonly at: number
+}
+
+interface Step {
+  readonly type: 'GET' | 'SET' | 'INCRBY'
+  readonly field: Field
+  readonly amount: bigint
+  readonly overflow: Overflow
+}
+
+/**
+ * Reads where a field is and how wide.
+ *
+ * @param index - of the type, such as `u8`. The next argument is the position: the number of a bit, or `#2`
+ * for the third field of that size.
+ */
+function fieldAt(args: Args, index: number): Field {
+  const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(args.text(index)) ?? []
+  const bits = Number(width)
+  if (sign === undefined || bits > (sign === 'i' ? 64 : 63))
+    throw new ReplyError(
+      'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.',
+    )
+  const text = args.text(index + 1)
+  const number = toInt64(text.replace(/^#/, ''))
+  const at = Number(number) * (text.startsWith('#') ? bits : 1)
+  if (number === null || at < 0 || at + bits > VALUE_BYTES_MAX * 8)
+    throw new ReplyError('ERR bit offset is not an integer or out of range')
+  return { isSigned: sign === 'i', bits, at }
+}
+
+function stepsOf(args: Args): readonly Step[] {
+  const steps: Step[] = []
+  let overflow: Overflow = 'WRAP'
+  for (let i = 2; i < args.count; ) {
+    const type = args.upper(i)
+    const left = args.count - i - 1
+    if (type === 'OVERFLOW' && left >= 1) {
+      const wanted = OVERFLOWS.find((each) => each === args.upper(i + 1))
+      if (wanted === undefined) throw new ReplyError('ERR Invalid OVERFLOW type specified')
+      overflow = wanted
+      i += 2
+    } else if (type === 'GET' && left >= 2) {
+      steps.push({ type, field: fieldAt(args, i + 1), amount: 0n, overflow })
+      i += 3
+    } else if ((type === 'SET' || type === 'INCRBY') && left >= 3) {
+      steps.push({ type, field: fieldAt(args, i + 1), amount: int64(args, i + 3), overflow })
+      i += 4
+    } else syntaxError()
+  }
+  return steps
+}
+
+function read(value: Uint8Array, { isSigned, bits, at }: Field): bigint {
+  let number = 0n
+  for (let bit = at; bit < at + bits; bit++) number = (number << 1n) | BigInt(bitAt(value, bit))
+  return isSigned ? BigInt.asIntN(bits, number) : number
+}
+
+function write(value: Uint8Array, { bits, at }: Field, number: bigint): void {
+  for (let i = 0; i < bits; i++) {
+    const bit = at + bits - 1 - i
+    const mask = 1 << (7 - (bit & 7))
+    const byte = value[bit >> 3] ?? 0
+    value[bit >> 3] = (number >> BigInt(i)) & 1n ? byte | mask : byte & ~mask
+  }
+}
+
+/** The number as it fits into a field. Null: it does not fit, and nothing is to be written. */
+function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): bigint | null {
+  const span = 1n << BigInt(bits)
+  const [least, greatest] = isSigned ? [-span / 2n, span / 2n - 1n] : [0n, span - 1n]
+  if (number >= least && number <= greatest) return number
+  if (overflow === 'FAIL') return null
+  if (overflow === 'SAT') return number < least ? least : greatest
+  return isSigned ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number)
+}
+
+/** Bits that are read and written for one unit of a program's cost. */
+const BITS_PER_UNIT = 6
+
+/** Does the steps in their order, each on what those before it have left. */
+const bitField: Run = (space, args, reply) => {
+  const steps = stepsOf(args)
+  for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
+  const key = keyAt(args, 1)
+  const before = space.get(key)?.value ?? EMPTY
+  const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))
+  const value = new Uint8Array(ends.reduce((most, end) => Math.max(most, end), before.length))
+  value.set(before)
+  reply.array(steps.length)
+  for (const { type, field, amount, overflow } of steps) {
+    const old = read(value, field)
+    if (type === 'GET') {
+      reply.integer(old)
+      continue
+    }
+    // A negative number that is set in a field without a sign counts as a large one.
+    const wanted = type === 'INCRBY' ? old + amount : field.isSigned ? amount : BigInt.asUintN(64, amount)
+    const next = fitted(wanted, field, overflow)
+    if (next !== null) write(value, field, next)
+    if (next === null) reply.null()
+    else reply.integer(type === 'SET' ? old : next)
+  }
+  if (Buffer.compare(before, value) !== 0) space.put(key, value, KEEP)
+}
+
+export const BITFIELD_COMMANDS: readonly Command[] = [
+  {
+    name: 'bitfield',
+    arity: -2,
+    flags: ['write', 'denyoom'],
+    keys: ONE_KEY,
+    group: 'bitmap',
+    summary: 'Reads, sets and adds to integers of any size within a value.',
+    run: bitField,
+  },
+  {
+    name: 'bitfield_ro',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: ONE_KEY,
+    group: 'bitmap',
+    summary: 'Reads integers of any size within a value.',
+    run: (space, args, reply) => {
+      for (let i = 2; i < args.count; i += 3)
+        if (args.upper(i) !== 'GET') throw new ReplyError('ERR BITFIELD_RO only supports the GET subcommand')
+      bitField(space, args, reply)
+    },
+  },
+]

@@ -1,0 +1,147 @@
+/** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
+import { integer, toInt64 } from '../numbers.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { KEEP, NEVER } from '../space.ts'
+
+const EMPTY = new Uint8Array(0)
+/** Greatest offset of a bit that Redis allows. */
+const OFFSET_MAX = 2 ** 32 - 1
+
+export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
+
+function offsetAt(args: Args, most: number): number {
+  const offset = toInt64(args.text(2))
+  if (offset !== null && offset >= 0n && offset <= most) return Number(offset)
+  throw new ReplyError('ERR bit offset is not an integer or out of range')
+}
+
+const setBit: Run = (space, args, reply) => {
+  const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
+  const wanted = args.text(3)
+  if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
+  const key = keyAt(args, 1)
+  const before = space.get(key)?.value ?? EMPTY
+  const at = Math.floor(offset / 8)
+  const mask = 1 << (7 - (offset % 8))
+  const value = new Uint8Array(Math.max(before.length, at + 1))
+  value.set(before)
+  const byte = value[at] ?? 0
+  value[at] = wanted === '1' ? byte | mask : byte & ~mask
+  space.put(key, value, KEEP)
+  reply.integer((byte & mask) === 0 ? 0 : 1)
+}
+
+/** Positions of bits, both included. The range is empty if `first` is greater than `last`. */
+interface Range {
+  readonly first: number
+  readonly last: number
+}
+
+/** Reads the arguments from `index` on: start, end, and whether they count bytes or bits. */
+function rangeOf(args: Args, index: number, bytes: number): Range {
+  if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
+  const start = integer(args, index)
+  const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
+  if (unit !== 'BYTE' && unit !== 'BIT') syntaxError()
+  const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
+  const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
+  const place = (at: number) => Math.max(0, at < 0 ? size + at : at)
+  // Only BITCOUNT compares them before they are cut to the value.
+  if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
+  return { first: place(start) * bits, last: (Math.min(place(end), size - 1) + 1) * bits - 1 }
+}
+
+/** Number of set bits for each value of a byte. */
+const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+
+const bitCount: Run = (space, args, reply) => {
+  const value = space.get(keyAt(args, 1))?.value ?? null
+  if (value === null) return reply.integer(0)
+  if (args.count === 3 || args.count > 5) syntaxError()
+  const { first, last } = rangeOf(args, 2, value.length)
+  space.spendOnEachByte(Math.max(0, last - first) / 8)
+  let count = 0
+  for (let at = first; at <= last; ) {
+    if (at % 8 === 0 && at + 7 <= last) {
+      count += COUNTS[value[at >> 3] ?? 0] ?? 0
+      at += 8
+    } else count += bitAt(value, at++)
+  }
+  reply.integer(count)
+}
+
+const bitPosition: Run = (space, args, reply) => {
+  const wanted = integer(args, 2)
+  if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
+  const value = space.get(keyAt(args, 1))?.value ?? null
+  if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
+  if (args.count > 6) syntaxError()
+  const { first, last } = rangeOf(args, 3, value.length)
+  const dull = wanted === 1 ? 0 : 0xff
+  for (let at = first; at <= last; ) {
+    if (at % 8 === 0 && value[at >> 3] === dull) at += 8
+    else if (bitAt(value, at) === wanted) return reply.integer(at)
+    else at++
+  }
+  // The value counts as if zeros followed it, unless the client gave an end.
+  reply.integer(wanted === 0 && args.count < 5 && first <= last ? value.length * 8 : -1)
+}
+
+const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
+  AND: (a, b) => a & b,
+  OR: (a, b) => a | b,
+  XOR: (a, b) => a ^ b,
+}
+
+const bitOperation: Run = (space, args, reply) => {
+  const name = args.upper(1)
+  const operation = OPERATIONS[name]
+  if (operation === undefined && name !== 'NOT') syntaxError()
+  if (name === 'NOT' && args.count !== 4)
+    throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
+  const sources: Uint8Array[] = []
+  for (let i = 3; i < args.count; i++) sources.push(space.get(keyAt(args, i))?.value ?? EMPTY)
+  const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
+  space.spendOnEachByte(length * sources.length)
+  const result = new Uint8Array(length)
+  for (let at = 0; at < length; at++) {
+    let byte = sources[0]?.[at] ?? 0
+    for (let i = 1; i < sources.length; i++) byte = operation?.(byte, sources[i]?.[at] ?? 0) ?? 0
+    result[at] = operation === undefined ? ~byte : byte
+  }
+  if (length === 0) space.delete(keyAt(args, 2))
+  else space.put(keyAt(args, 2), result, NEVER)
+  reply.integer(length)
+}
+
+const READ = { group: 'bitmap', keys: ONE_KEY, flags: ['readonly'] } as const
+const WRITE = { ...READ, flags: ['write', 'denyoom'] } as const
+
+export const BIT_COMMANDS: readonly Command[] = [
+  { ...WRITE, name: 'setbit', arity: 4, summary: 'Sets a bit and reads the one before.', run: setBit },
+  {
+    ...READ,
+    flags: ['readonly', 'fast'],
+    name: 'getbit',
+    arity: 3,
+    summary: 'Reads a bit.',
+    run: (space, args, reply) => {
+      const offset = offsetAt(args, OFFSET_MAX)
+      const value = space.get(keyAt(args, 1))?.value ?? EMPTY
+      reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
+    },
+  },
+  { ...READ, name: 'bitcount', arity: -2, summary: 'Counts the set bits.', run: bitCount },
+  { ...READ, name: 'bitpos', arity: -3, summary: 'Finds the first such bit.', run: bitPosition },
+  {
+    ...WRITE,
+    name: 'bitop',
+    arity: -4,
+    keys: { first: 2, last: -1, step: 1 },
+    summary: 'Combines values bit by bit.',
+    run: bitOperation,
+  },
+]

@@ -1,0 +1,193 @@
+/** PUBLISH, SUBSCRIBE and related commands. */
+import { asKey } from '../../protocol/ids.ts'
+import { isOfEvents, messageBytes } from '../channels.ts'
+import type { Kind } from '../client-state.ts'
+import type { Run } from '../command.ts'
+import { matchesGlob, patternAt } from '../glob.ts'
+import { mayHear, mayPublish, mayStaySubscribed } from '../permissions.ts'
+import { PieceClock } from '../piece-clock.ts'
+import { ReplyError } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
+import type { Args } from '../request-reader.ts'
+import type { DoorServices, RedisSession, SessionCommand } from '../session.ts'
+import { container, type Subcommand, type Subcommands } from './container.ts'
+
+/** Subscriptions of each kind that one connection may have. */
+const SUBSCRIPTIONS_MAX = 10_000
+const TOO_MANY_TO_SHOW = 'ERR there are too many subscriptions to look at them in one request'
+
+function confirm(
+  session: RedisSession,
+  word: string,
+  name: string | null,
+  kind: Kind,
+  reply: ReplyWriter,
+): void {
+  const { channels, patterns, shardChannels } = session.subscriptions
+  reply.push(3)
+  reply.text(word)
+  reply.textOrNull(name)
+  reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
+}
+
+function subscribe(name: string, kind: Kind): SessionCommand {
+  const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
+    const { door, subscriptions } = session
+    const added: string[] = []
+    try {
+      for (const channel of args.texts(1)) {
+        if (kind === 'shardChannels') checkShard(door, channel)
+        const isNew = !subscriptions[kind].has(channel)
+        if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
+          throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
+        door.channels.subscribe(session, kind, channel)
+        if (isNew) added.push(channel)
+        confirm(session, name, channel, kind, reply)
+      }
+    } catch (error) {
+      // The error replaces all confirmations, so the client does not expect messages of these channels.
+      for (const channel of added) door.channels.unsubscribe(session, kind, channel)
+      throw error
+    }
+  }
+  return {
+    name,
+    arity: -2,
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Subscribes to channels.',
+    // Every change after the confirmation has to become an event, so the feed begins first.
+    serve: (session, args, reply, mayWait) => {
+      const { door } = session
+      const hearsEvents = args.texts(1).some((channel) => isOfEvents(kind, channel))
+      const begun = mayWait && hearsEvents ? door.changes.untilBegun() : null
+      if (begun === null) return subscribeAll(session, args, reply)
+      return begun.then(() => (later) => {
+        door.answer(later, () => subscribeAll(session, args, later))
+        // The user may have lost a grant meanwhile.
+        if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
+      })
+    },
+  }
+}
+
+const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
+  name,
+  arity: -1,
+  flags: ['pubsub', 'noscript', 'loading', 'stale'],
+  group: 'pubsub',
+  summary: 'Ends subscriptions.',
+  serve: (session, args, reply) => {
+    const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
+    if (names.length === 0) confirm(session, name, null, kind, reply)
+    for (const channel of names) {
+      session.door.channels.unsubscribe(session, kind, channel)
+      confirm(session, name, channel, kind, reply)
+    }
+  },
+})
+
+/** A shard's channel belongs to a slot, as a key does. @throws {ReplyError} no replica here has that slot. */
+const checkShard = (door: DoorServices, channel: string) =>
+  door.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
+
+const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean =>
+  principal !== null && mayHear(principal, kind, name)
+
+/** Names that have subscribers at this port, if the user may subscribe to them, too. */
+function heardBy(session: RedisSession, kind: Kind, pattern = '*'): string[] {
+  const clock = new PieceClock(session.door.ports)
+  const names: string[] = []
+  for (const name of session.door.channels.names(session, kind)) {
+    if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
+    if (mayKnow(session, kind, name) && (pattern === '*' || matchesGlob(pattern, name))) names.push(name)
+  }
+  return names
+}
+
+const listed = (kind: Kind): Subcommand => ({
+  arity: -2,
+  serve: (session, args, reply) => {
+    const pattern = args.count > 2 ? patternAt(args, 2) : '*'
+    reply.texts(heardBy(session, kind, pattern))
+  },
+})
+
+const counted = (kind: Kind): Subcommand => ({
+  arity: -2,
+  serve: (session, args, reply) => {
+    const names = args.texts(2)
+    const clock = new PieceClock(session.door.ports)
+    reply.array(2 * names.length)
+    for (const name of names) {
+      if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
+      reply.text(name)
+      reply.integer(mayKnow(session, kind, name) ? session.door.channels.count(session, kind, name) : 0)
+    }
+  },
+})
+
+const PUBSUB: Subcommands = {
+  channels: listed('channels'),
+  shardchannels: listed('shardChannels'),
+  numsub: counted('channels'),
+  shardnumsub: counted('shardChannels'),
+  numpat: { arity: 2, serve: (session, _, reply) => reply.integer(heardBy(session, 'patterns').length) },
+}
+
+/**
+ * Publishes from a script. The message leaves when the script has committed, so nobody has received it yet,
+ * and the answer is 0.
+ */
+const publishLater =
+  (kind: 'channels' | 'shardChannels'): Run =>
+  (space, args, reply) => {
+    const channel = args.text(1)
+    if (space.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
+    if (!mayPublish(space.user, channel))
+      throw new ReplyError(
+        "ERR The user executing the script can't publish to the channel mentioned in the command",
+      )
+    space.publish(messageBytes(kind, channel, args.bytes(2)))
+    reply.integer(0)
+  }
+
+const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
+  serve: ({ door }, args, reply, mayWait) => {
+    if (kind === 'shardChannels') checkShard(door, args.text(1))
+    const body = messageBytes(kind, args.text(1), args.bytes(2))
+    const delivered = mayWait ? door.channels.publishSlowly(body) : null
+    if (delivered === null) return reply.integer(door.channels.publish(body))
+    return delivered.then((count) => (later: ReplyWriter) => later.integer(count))
+  },
+  run: publishLater(kind),
+})
+
+const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
+
+export const CHANNEL_COMMANDS: readonly SessionCommand[] = [
+  subscribe('subscribe', 'channels'),
+  subscribe('psubscribe', 'patterns'),
+  subscribe('ssubscribe', 'shardChannels'),
+  unsubscribe('unsubscribe', 'channels'),
+  unsubscribe('punsubscribe', 'patterns'),
+  unsubscribe('sunsubscribe', 'shardChannels'),
+  {
+    ...PUBLISH,
+    name: 'publish',
+    summary: 'Sends a message to all subscribers of a channel.',
+    ...publishing('channels'),
+  },
+  {
+    ...PUBLISH,
+    name: 'spublish',
+    summary: 'Sends a message to all subscribers at the chain of the channel.',
+    ...publishing('shardChannels'),
+  },
+  {
+    ...container('pubsub', PUBSUB),
+    flags: ['pubsub', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Shows the subscriptions at this server.',
+  },
+]

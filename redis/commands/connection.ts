@@ -1,0 +1,350 @@
+/** Commands on the connection itself. */
+import { servingMembers } from '../../protocol/chain-config.ts'
+import { DEFAULT_USER } from '../access.ts'
+import { areaOf, DATABASES, inDatabase } from '../databases.ts'
+import { shownRoutes } from '../keyspace.ts'
+import { int64, integer, toInt64 } from '../numbers.ts'
+import { mayStaySubscribed } from '../permissions.ts'
+import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
+import type { Args } from '../request-reader.ts'
+import {
+  type Answer,
+  isReplica,
+  modeOf,
+  needsCluster,
+  type RedisSession,
+  type Serve,
+  type SessionCommand,
+} from '../session.ts'
+import { REDIS_VERSION } from '../settings.ts'
+import { container, type Subcommands, sayOk, sayZero } from './container.ts'
+import { redirectOf, TRACKING } from './tracking.ts'
+
+/** Longest name of a client or library. */
+const NAME_BYTES_MAX = 1024
+const NO_PASSWORD =
+  'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?'
+const BUSY =
+  'ERR this login was not checked: too many of your address are, or this server does not know its users yet; try again in a second'
+const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
+
+async function login(session: RedisSession, user: string, password: string): Promise<void> {
+  const address = session.remote.replace(/:\d+$/, '')
+  const result = await session.door.access.login(user, fromUtf8(password), address)
+  if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
+  if (result === 'busy') throw new ReplyError(BUSY)
+  session.principal = result
+  // Subscriptions of the previous user must not go on if the new one may not have them.
+  if (!mayStaySubscribed(result, session)) session.door.channels.forget(session)
+}
+
+/** Passwords are text in UTF-8. An argument has one character for each byte. */
+const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
+
+async function auth(session: RedisSession, args: Args): Promise<Answer> {
+  if (args.count > 3) syntaxError()
+  if (args.count === 2 && session.door.access.initial !== null) throw new ReplyError(NO_PASSWORD)
+  if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
+  else await login(session, args.text(1), args.text(2))
+  return (reply) => reply.ok()
+}
+
+async function hello(session: RedisSession, args: Args): Promise<Answer> {
+  let protocol: 2 | 3 = session.protocol
+  if (args.count > 1) {
+    const wanted = toInt64(args.text(1))
+    if (wanted === null) throw new ReplyError('ERR Protocol version is not an integer or out of range')
+    if (wanted !== 2n && wanted !== 3n) throw new ReplyError('NOPROTO unsupported protocol version')
+    protocol = wanted === 3n ? 3 : 2
+  }
+  let name: string | null = null
+  for (let i = 2; i < args.count; i++) {
+    const option = args.upper(i)
+    if (option === 'AUTH' && i + 2 < args.count) {
+      await login(session, args.text(i + 1), args.text(i + 2))
+      i += 2
+    } else if (option === 'SETNAME' && i + 1 < args.count) {
+      i++
+      name = clientName(args, i)
+    } else throw new ReplyError(`ERR Syntax error in HELLO option '${args.text(i)}'`)
+  }
+  if (session.principal === null)
+    throw new ReplyError(
+      'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
+    )
+  if (name !== null) session.name = name
+  session.protocol = protocol
+  return (reply) => sayHello(session, reply)
+}
+
+function sayHello(session: RedisSession, reply: ReplyWriter): void {
+  reply.protocol = session.protocol
+  reply.fields({
+    server: 'redis',
+    version: REDIS_VERSION,
+    proto: session.protocol,
+    id: session.id,
+    mode: modeOf(session.door),
+    role: isReplica(session) ? 'replica' : 'master',
+    modules: [],
+  })
+}
+
+/** @throws {ReplyError} the name would not fit into a line of CLIENT LIST. */
+function clientName(args: Args, index: number): string {
+  const name = args.text(index)
+  if (/[^!-~]/.test(name) || name.length > NAME_BYTES_MAX)
+    throw new ReplyError('ERR Client names cannot contain spaces, newlines or special characters.')
+  return name
+}
+
+function describe(session: RedisSession): string {
+  const now = session.door.ports.timers.nowMs()
+  const { channels, patterns, shardChannels } = session.subscriptions
+  const fields: Record<string, string | number> = {
+    id: session.id,
+    addr: session.remote,
+    laddr: session.local,
+    fd: session.id,
+    name: session.name,
+    age: Math.floor((now - session.openedMs) / 1000),
+    idle: Math.floor((now - session.lastActiveMs) / 1000),
+    flags: flagsOf(session),
+    db: inDatabase(session.area).database,
+    sub: channels.size,
+    psub: patterns.size,
+    ssub: shardChannels.size,
+    multi: session.multi.isOpen ? session.multi.calls.length : -1,
+    qbuf: session.inputBytes,
+    'qbuf-free': 0,
+    'argv-mem': 0,
+    'multi-mem': 0,
+    rbs: 0,
+    rbp: 0,
+    obl: session.heldBytes,
+    oll: 0,
+    omem: session.heldBytes,
+    'tot-mem': session.inputBytes + session.heldBytes,
+    events: 'r',
+    cmd: session.lastCommand,
+    user: session.principal?.name ?? '(unauthenticated)',
+    redir: redirectOf(session),
+    resp: session.protocol,
+  }
+  return Object.entries(fields)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(' ')
+}
+
+function flagsOf(session: RedisSession): string {
+  const flags = `${session.isSubscribed ? 'P' : ''}${session.multi.isOpen ? 'x' : ''}${session.readOnly ? 'r' : ''}`
+  return flags === '' ? 'N' : flags
+}
+
+const killClients: Serve = (session, args, reply) => {
+  const { sessions } = session.door
+  if (args.count === 3) {
+    const found = [...sessions].find(({ remote }) => remote === args.text(2))
+    if (found === undefined) throw new ReplyError('ERR No such client')
+    closeSession(session, found)
+    return reply.ok()
+  }
+  if (args.count % 2 !== 0) syntaxError()
+  let skipMe = true
+  const tests: ((other: RedisSession) => boolean)[] = []
+  for (let i = 2; i < args.count; i += 2) {
+    const [option, value] = [args.upper(i), args.text(i + 1)]
+    if (option === 'ID') {
+      const id = toInt64(value)
+      if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')
+      tests.push((other) => BigInt(other.id) === id)
+    } else if (option === 'ADDR') tests.push((other) => other.remote === value)
+    else if (option === 'LADDR') tests.push((other) => other.local === value)
+    else if (option === 'USER') tests.push((other) => other.principal?.name === value)
+    else if (option === 'SKIPME' && /^(yes|no)$/i.test(value)) skipMe = /^yes$/i.test(value)
+    else if (option === 'TYPE' && /^(normal|master|replica|slave|pubsub)$/i.test(value))
+      tests.push(() => /^normal$/i.test(value))
+    else syntaxError()
+  }
+  const found = [...sessions].filter(
+    (other) => tests.every((test) => test(other)) && !(skipMe && other === session),
+  )
+  for (const other of found) closeSession(session, other)
+  reply.integer(found.length)
+}
+
+/** Closes a connection. If that is the session's own, the client still gets the reply. */
+function closeSession(session: RedisSession, other: RedisSession): void {
+  if (other === session) other.end()
+  else other.kill()
+}
+
+const listClients: Serve = (session, args, reply) => {
+  let shown = [...session.door.sessions]
+  if (args.count > 2 && args.upper(2) === 'ID') {
+    const ids = new Set(Array.from({ length: args.count - 3 }, (_, i) => Number(int64(args, i + 3))))
+    shown = shown.filter(({ id }) => ids.has(id))
+  } else if (args.count === 4 && args.upper(2) === 'TYPE') {
+    if (!/^(normal|master|replica|slave|pubsub)$/i.test(args.text(3)))
+      throw new ReplyError(`ERR Unknown client type '${args.text(3)}'`)
+    if (!/^normal$/i.test(args.text(3))) shown = []
+  } else if (args.count > 2) syntaxError()
+  reply.verbatim(shown.map((each) => `${describe(each)}\n`).join(''))
+}
+
+const onOff: Serve = (_, args, reply) => {
+  if (!/^(on|off)$/i.test(args.text(2))) syntaxError()
+  reply.ok()
+}
+
+const CLIENT: Subcommands = {
+  id: { arity: 2, serve: ({ id }, _, reply) => reply.integer(id) },
+  getname: { arity: 2, serve: ({ name }, _, reply) => (name === '' ? reply.null() : reply.text(name)) },
+  setname: {
+    arity: 3,
+    serve: (session, args, reply) => {
+      session.name = clientName(args, 2)
+      reply.ok()
+    },
+  },
+  setinfo: {
+    arity: 4,
+    serve: (_, args, reply) => {
+      const attribute = args.lower(2)
+      if (args.length(3) > NAME_BYTES_MAX) throw new ReplyError('ERR the name is too long')
+      if (attribute !== 'lib-name' && attribute !== 'lib-ver')
+        throw new ReplyError(`ERR Unrecognized option '${args.text(2)}'`)
+      reply.ok()
+    },
+  },
+  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(`${describe(session)}\n`) },
+  list: { arity: -2, serve: listClients },
+  kill: { arity: -3, serve: killClients },
+  'no-evict': { arity: 3, serve: onOff },
+  'no-touch': { arity: 3, serve: onOff },
+  reply: {
+    arity: 3,
+    serve: (session, args, reply) => {
+      const mode = args.upper(2)
+      if (mode === 'ON') {
+        session.setReplies('all')
+        reply.ok()
+      } else if (mode === 'OFF') session.setReplies('none')
+      else if (mode === 'SKIP') session.setReplies('skip-next')
+      else syntaxError()
+    },
+  },
+  ...TRACKING,
+  unblock: { arity: -3, serve: sayZero },
+  unpause: { arity: 2, serve: sayOk },
+}
+
+const SERVED_ALONE =
+  'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
+
+/** Answers at once: every write that was answered is on all members of its chain. */
+const wait: Serve = (session, args, reply) => {
+  int64(args, 1) // the number of replicas only has to be valid
+  const timeout = toInt64(args.text(2))
+  if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
+  if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
+  const routes = shownRoutes(session)
+  if (routes.length === 0) throw new ReplyError(SERVED_ALONE)
+  reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
+}
+
+function pong(_: unknown, args: Args, reply: ReplyWriter): void {
+  if (args.count > 2) throw new ReplyError(wrongArity('ping'))
+  if (args.count === 2) reply.bulk(args.bytes(1))
+  else reply.simple('PONG')
+}
+
+const ping: Serve = (session, args, reply) => {
+  if (args.count > 2 || session.protocol === 3 || !session.isSubscribed) pong(session, args, reply)
+  else reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
+}
+
+const quit: Serve = (session, _, reply) => {
+  reply.ok()
+  session.end()
+}
+
+const reset: Serve = (session, _, reply) => {
+  session.reset()
+  reply.protocol = session.protocol
+  reply.simple('RESET')
+}
+
+const setReadOnly =
+  (readOnly: boolean): Serve =>
+  (session, _, reply) => {
+    needsCluster(session.door)
+    session.readOnly = readOnly
+    reply.ok()
+  }
+
+const BASE = { flags: ['noscript', 'loading', 'stale', 'fast'], group: 'connection' } as const
+const BEFORE_LOGIN = { ...BASE, flags: [...BASE.flags, 'no_auth', 'allow_busy'] } as const
+const ROUTING = { flags: ['loading', 'stale', 'fast'], group: 'cluster', arity: 1 } as const
+
+export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
+  { ...BASE, flags: ['fast'], name: 'ping', arity: -1, summary: 'Answers PONG.', serve: ping, run: pong },
+  {
+    ...BASE,
+    flags: ['loading', 'stale', 'fast'],
+    name: 'echo',
+    arity: 2,
+    summary: 'Answers with its argument.',
+    serve: (_, args, reply) => reply.bulk(args.bytes(1)),
+    run: (_, args, reply) => reply.bulk(args.bytes(1)),
+  },
+  {
+    ...BEFORE_LOGIN,
+    name: 'hello',
+    arity: -1,
+    summary: 'Chooses the protocol.',
+    isQueued: () => false,
+    serve: hello,
+  },
+  { ...BEFORE_LOGIN, name: 'auth', arity: -2, summary: 'Logs in.', isQueued: () => false, serve: auth },
+  { ...BEFORE_LOGIN, name: 'quit', arity: -1, summary: 'Closes the connection.', serve: quit },
+  { ...BEFORE_LOGIN, name: 'reset', arity: 1, summary: 'Makes the connection like a new one.', serve: reset },
+  {
+    ...BASE,
+    name: 'select',
+    arity: 2,
+    summary: 'Chooses a database.',
+    // The commands of a transaction get their keys, with the database, when they are queued.
+    isQueued: ({ proxies }) => !proxies,
+    serve: (session, args, reply) => {
+      const database = integer(args, 1)
+      if (!session.door.proxies && database !== 0)
+        throw new ReplyError('ERR SELECT is not allowed in cluster mode')
+      if (database < 0 || database >= DATABASES) throw new ReplyError('ERR DB index is out of range')
+      session.area = areaOf(database)
+      reply.ok()
+    },
+  },
+  { ...BASE, ...container('client', CLIENT), summary: 'Lists and changes connections.' },
+  { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', serve: setReadOnly(true) },
+  { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', serve: setReadOnly(false) },
+  {
+    ...ROUTING,
+    flags: ['fast'],
+    name: 'asking',
+    summary: 'Has no effect: a slot moves all at once.',
+    serve: ({ door }, _, reply) => {
+      needsCluster(door)
+      reply.ok()
+    },
+  },
+  {
+    flags: ['noscript'],
+    group: 'generic',
+    name: 'wait',
+    arity: 3,
+    summary: 'Counts the other members that have all writes of this connection.',
+    serve: wait,
+  },
+]

@@ -1,0 +1,159 @@
+/** DUMP and RESTORE, by which tools move keys from one Redis to another. */
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { rootOf } from '../../protocol/collections.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
+import { itemsBetween, push } from '../list.ts'
+import { int64, latin1, textOf } from '../numbers.ts'
+import { DumpWriter, readDump } from '../rdb/dump.ts'
+import { RdbError } from '../rdb/rdb-error.ts'
+import { FIELDS_EXPIRE, type RdbValue } from '../rdb/value-reader.ts'
+import { ReplyError, ReplyTooLong, syntaxError } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { scoreOf, setScore } from '../sorted-set.ts'
+import { NEVER, type Space } from '../space.ts'
+import { expiryAt } from './set-options.ts'
+
+/** Most members that RESTORE takes, because one program cannot write more. */
+const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
+/** Most bytes of a payload and of its unpacked strings together. The largest value always fits. */
+const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
+
+/** The cost of writing one member, besides that of reading it. */
+const COST_OF_DUMPED = 2
+
+const dump: Run = (space, args, reply) => {
+  const key = keyAt(args, 1)
+  const found = space.item(key)
+  if (found === null) return reply.null()
+  const type = rootOf(found.value)?.type ?? 'string'
+  const writer = new DumpWriter(type)
+  const collection = type === 'string' ? null : collectionAt(space, key, type)
+  if (collection === null) writer.string(found.value)
+  else {
+    space.spend(collection.size * COST_OF_DUMPED)
+    writeMembers(collection, writer)
+  }
+  space.spendOnEachByte(writer.length) // the checksum
+  reply.bulk(writer.end())
+}
+
+/** @throws {ReplyError} there are too many for one reply. */
+function writeMembers(collection: Collection, writer: DumpWriter): void {
+  const { type, size } = collection
+  writer.count(size)
+  if (type === 'list') for (const item of itemsBetween(collection, 0, size)) add(item)
+  else
+    for (const { name, value } of collection.members()) {
+      add(latin1(name))
+      if (type === 'hash') add(value)
+      else if (type === 'zset') writer.score(scoreOf(value))
+    }
+
+  function add(bytes: Uint8Array): void {
+    writer.string(bytes)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+  }
+}
+
+interface RestoreOptions {
+  readonly replaces: boolean
+  /** Whether the time to live is a moment since 1970. */
+  readonly isAbsolute: boolean
+}
+
+/** Reads REPLACE, ABSTTL, IDLETIME seconds and FREQ frequency. The last two have no effect. */
+function restoreOptions(args: Args): RestoreOptions {
+  const given = new Set<string>()
+  for (let i = 4; i < args.count; i++) {
+    const option = args.upper(i)
+    const hasValue = i + 1 < args.count
+    if (option === 'IDLETIME' && hasValue && !given.has('FREQ')) {
+      if (int64(args, ++i) < 0n) throw new ReplyError('ERR Invalid IDLETIME value, must be >= 0')
+    } else if (option === 'FREQ' && hasValue && !given.has('IDLETIME')) {
+      const frequency = int64(args, ++i)
+      if (frequency < 0n || frequency > 255n)
+        throw new ReplyError('ERR Invalid FREQ value, must be >= 0 and <= 255')
+    } else if (option !== 'REPLACE' && option !== 'ABSTTL') syntaxError()
+    given.add(option)
+  }
+  return { replaces: given.has('REPLACE'), isAbsolute: given.has('ABSTTL') }
+}
+
+/** Runs RESTORE key ttl payload [options]. */
+const restore: Run = (space, args, reply) => {
+  const { replaces, isAbsolute } = restoreOptions(args)
+  const key = keyAt(args, 1)
+  if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
+  if (int64(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
+  let bytes = 0
+  const charge = (more: number) => {
+    bytes += more
+    if (bytes > PAYLOAD_BYTES_MAX)
+      throw new ReplyError('ERR this payload is too large to be restored at once')
+    space.spendOnEachByte(more)
+  }
+  try {
+    putValue(space, key, readDump(Buffer.from(args.bytes(3)), charge))
+  } catch (error) {
+    throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
+  }
+  if (int64(args, 2) !== 0n) {
+    const unit = { unitMs: 1, relative: !isAbsolute }
+    space.expire(key, expiryAt(args, 2, unit, { wallMs: space.wallMs, name: 'restore' }))
+  }
+  reply.ok()
+}
+
+/** @throws {RdbError} the members are damaged. */
+function putValue(space: Space, key: Key, value: RdbValue | null): void {
+  if (value === null) throw new ReplyError('ERR DUMP payload version or checksum are wrong')
+  if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
+  // Members may point into the payload, which must not stay in memory with them: they are copied.
+  if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
+  space.delete(key)
+  const collection = openCollection(space, key, value.type)
+  for (const [name, bytes, expiresAt] of value.members) {
+    if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELDS_EXPIRE}`)
+    if (collection.size === MEMBERS_MAX)
+      throw new ReplyError(`ERR more than ${MEMBERS_MAX} members cannot be restored at once`)
+    const size = collection.size
+    addMember(collection, textOf(name), bytes)
+    if (collection.size === size) throw new RdbError('a member is there twice')
+  }
+  if (collection.size === 0) throw new RdbError('a collection is empty')
+  collection.close()
+}
+
+function addMember(collection: Collection, name: string, value: Buffer): void {
+  const { type } = collection
+  if (type === 'list') push(collection, 'right', new Uint8Array(value))
+  else if (type === 'zset') setScore(collection, name, scoreOf(value))
+  else collection.set(name, type === 'set' ? NO_VALUE : new Uint8Array(value))
+}
+
+const RESTORE = {
+  arity: -4,
+  flags: ['write', 'denyoom'],
+  group: 'generic',
+  keys: ONE_KEY,
+  summary: 'Makes a key from what DUMP has returned.',
+  run: restore,
+} as const
+
+export const DUMP_COMMANDS: readonly Command[] = [
+  {
+    name: 'dump',
+    arity: 2,
+    flags: ['readonly'],
+    group: 'generic',
+    keys: ONE_KEY,
+    summary: 'Reads a value in the format of Redis, for RESTORE.',
+    run: dump,
+  },
+  { ...RESTORE, name: 'restore' },
+  // MIGRATE sends this if it comes from a cluster.
+  { ...RESTORE, name: 'restore-asking' },
+]

@@ -1,0 +1,212 @@
+/** The text of INFO. */
+import { mayOver } from '../../protocol/access.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { countsByDatabase, PAGE_KEYS, totalHere } from '../keyspace.ts'
+import { ReplyError } from '../reply-error.ts'
+import { type Answer, type DoorServices, isReplica, modeOf, type RedisSession } from '../session.ts'
+import { LIMITS, REDIS_VERSION } from '../settings.ts'
+
+type Fields = Readonly<Record<string, string | number>>
+
+const megabytes = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(2)}M`
+
+function server({ door }: RedisSession): Fields {
+  const { uptimeSeconds: uptime, os, pid, executable } = door.ports.processFacts()
+  return {
+    redis_version: REDIS_VERSION,
+    redis_mode: modeOf(door),
+    catenary_version: door.version,
+    catenary_server: door.store.id,
+    os,
+    arch_bits: 64,
+    process_id: pid,
+    run_id: door.topology.idOf(door.store.id),
+    tcp_port: door.port,
+    server_time_usec: Math.floor(door.wallMs() * 1000),
+    uptime_in_seconds: uptime,
+    uptime_in_days: Math.floor(uptime / 86_400),
+    executable,
+    config_file: '',
+  }
+}
+
+function clients({ door }: RedisSession): Fields {
+  return {
+    connected_clients: door.sessionCount,
+    cluster_connections: 0,
+    maxclients: LIMITS.connectionsMax,
+    blocked_clients: 0,
+    tracking_clients: 0,
+  }
+}
+
+function memory({ door }: RedisSession): Fields {
+  const { residentBytes, heapUsedBytes, heapBytes } = door.ports.processFacts()
+  return {
+    used_memory: heapUsedBytes,
+    used_memory_human: megabytes(heapUsedBytes),
+    used_memory_rss: residentBytes,
+    used_memory_rss_human: megabytes(residentBytes),
+    total_system_memory: heapBytes,
+    maxmemory: 0,
+    maxmemory_human: '0B',
+    maxmemory_policy: 'noeviction',
+    mem_allocator: 'v8',
+  }
+}
+
+const persistence = (): Fields => ({
+  loading: 0,
+  async_loading: 0,
+  rdb_changes_since_last_save: 0,
+  rdb_bgsave_in_progress: 0,
+  aof_enabled: 1,
+  aof_rewrite_in_progress: 0,
+  aof_last_write_status: 'ok',
+})
+
+function stats({ door }: RedisSession): Fields {
+  const { statistics } = door
+  return {
+    total_connections_received: statistics.connectionsReceived,
+    total_commands_processed: statistics.commands,
+    total_net_input_bytes: statistics.inputBytes,
+    total_net_output_bytes: statistics.outputBytes,
+    rejected_connections: statistics.connectionsRejected,
+    keyspace_hits: statistics.hits,
+    keyspace_misses: statistics.misses,
+    total_error_replies: statistics.errors,
+    evicted_keys: 0,
+    expired_keys: 0,
+    moved_replies: statistics.redirections,
+    protocol_errors: statistics.protocolErrors,
+  }
+}
+
+/** Describes the first chain that this server leads. A proxy is a master without replicas. */
+export function asMaster({ topology, store, proxies }: DoorServices) {
+  const led = topology.routes.find((route) => route.isHead)
+  if (led === undefined || proxies) return { replicas: [], offset: 0 }
+  const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
+  return { replicas: others.map(({ address }) => address), offset: store.committed(led.chain) }
+}
+
+/** Describes the first chain that this server follows. The offset is null if it follows none. */
+export function asReplica({ topology, store }: DoorServices) {
+  const followed = topology.routes.find((route) => route.isReader && !route.isHead)
+  const head = followed?.config.members[0]?.server
+  const { host, port } = (head === undefined ? null : topology.addressOf(head)) ?? { host: '', port: 0 }
+  return { host, port, offset: followed === undefined ? null : store.committed(followed.chain) }
+}
+
+function replication(session: RedisSession): Fields {
+  const { door } = session
+  const id = door.topology.idOf(door.store.id, session.follows)
+  if (!isReplica(session)) {
+    const { replicas, offset } = asMaster(door)
+    const fields: Record<string, string | number> = { role: 'master', connected_slaves: replicas.length }
+    for (const [i, { host, port }] of replicas.entries())
+      fields[`slave${i}`] = `ip=${host},port=${port},state=online,offset=${offset},lag=0`
+    return { ...fields, master_replid: id, master_repl_offset: offset }
+  }
+  const { host, port, offset } = asReplica(door)
+  return {
+    role: 'slave',
+    master_host: host,
+    master_port: port,
+    master_link_status: offset === null ? 'down' : 'up',
+    master_last_io_seconds_ago: 0,
+    master_sync_in_progress: 0,
+    slave_repl_offset: offset ?? 0,
+    slave_read_only: 1,
+    connected_slaves: 0,
+    master_replid: id,
+  }
+}
+
+function cpu({ door }: RedisSession): Fields {
+  const { userCpuSeconds, systemCpuSeconds } = door.ports.processFacts()
+  return { used_cpu_sys: systemCpuSeconds.toFixed(6), used_cpu_user: userCpuSeconds.toFixed(6) }
+}
+
+function errorStats({ door }: RedisSession): Fields {
+  const fields: Record<string, string> = {}
+  for (const [code, count] of door.statistics.errorCodes) fields[`errorstat_${code}`] = `count=${count}`
+  return fields
+}
+
+/** The number of keys in each database; null: it is not known. */
+type KeyCounts = ReadonlyMap<string, number> | null
+
+/** Longest wait for the section Keyspace if INFO does not name it. Clients send INFO when they connect. */
+const COUNT_WAIT_MS = 200
+
+const mayCount = ({ principal }: RedisSession): boolean =>
+  principal !== null && mayOver(principal, 'read', asKey(''))
+
+function countsHere(session: RedisSession): KeyCounts {
+  const total = mayCount(session) ? totalHere(session) : null
+  return total === null ? null : new Map([['0', total]])
+}
+
+function keyspace(_: RedisSession, counts: KeyCounts): Fields {
+  const used = [...(counts ?? [])].filter(([, keys]) => keys > 0).sort(([a], [b]) => Number(a) - Number(b))
+  return Object.fromEntries(
+    used.map(([database, keys]) => [`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]),
+  )
+}
+
+const SECTIONS: Readonly<Record<string, (session: RedisSession, counts: KeyCounts) => Fields>> = {
+  Server: server,
+  Clients: clients,
+  Memory: memory,
+  Persistence: persistence,
+  Stats: stats,
+  Replication: replication,
+  CPU: cpu,
+  Modules: () => ({}),
+  Errorstats: errorStats,
+  Cluster: ({ door }) => ({ cluster_enabled: door.proxies ? 0 : 1 }),
+  Keyspace: keyspace,
+}
+
+/** Fields as INFO and CLUSTER INFO show them. */
+export const linesOf = (fields: Fields): string =>
+  Object.entries(fields)
+    .map(([name, value]) => `${name}:${value}\r\n`)
+    .join('')
+
+/** Whether a section is wanted. No name, `all`, `default` and `everything` mean all sections. */
+const isWanted = (title: string, wanted: readonly string[]): boolean =>
+  wanted.length === 0 ||
+  wanted.some((name) => ['all', 'default', 'everything', title.toLowerCase()].includes(name.toLowerCase()))
+
+/** Writes the wanted sections. */
+export function informationOf(
+  session: RedisSession,
+  wanted: readonly string[],
+  counts = countsHere(session),
+): string {
+  const shown = Object.entries(SECTIONS).filter(([title]) => isWanted(title, wanted))
+  return shown.map(([title, fields]) => `# ${title}\r\n${linesOf(fields(session, counts))}`).join('\r\n')
+}
+
+/** Counts the keys before it answers, if this server's replicas do not know their number. Null: they do. */
+export function informLater(session: RedisSession, wanted: readonly string[]): Promise<Answer> | null {
+  if (!isWanted('Keyspace', wanted) || !mayCount(session) || totalHere(session) !== null) return null
+  const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
+  const counted = isNamed ? countsByDatabase(session, Number.POSITIVE_INFINITY) : countSoon(session)
+  return counted.then((counts) => (reply) => reply.verbatim(informationOf(session, wanted, counts)))
+}
+
+/** Counts the keys if that is quick. */
+function countSoon(session: RedisSession): Promise<KeyCounts> {
+  return new Promise((resolve) => {
+    const timer = session.door.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
+    countsByDatabase(session, PAGE_KEYS)
+      .then(resolve, (error: unknown) =>
+        error instanceof ReplyError ? resolve(null) : session.door.onBug(error),
+      )
+      .finally(() => timer.cancel())
+  })
+}

@@ -1,0 +1,234 @@
+/** Commands on keys, whatever they hold, and on their time to live. */
+import { rootOf } from '../../protocol/collections.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { areaOf } from '../databases.ts'
+import { encodingOf } from '../encodings.ts'
+import { integer } from '../numbers.ts'
+import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { momentOf, NEVER, type Space } from '../space.ts'
+import { expiryAt } from './set-options.ts'
+
+const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
+const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
+
+const remove: Run = (space, args, reply) => {
+  const found = [...new Set(keysFrom(args, 1))].filter((key) => space.item(key) !== null)
+  for (const key of found) space.delete(key)
+  reply.integer(found.length)
+}
+
+const count = (name: string): Command => ({
+  ...READ,
+  name,
+  arity: -2,
+  keys: ALL_KEYS,
+  summary: 'Counts the keys that exist.',
+  run: (space, args, reply) =>
+    reply.integer(keysFrom(args, 1).filter((key) => space.item(key) !== null).length),
+})
+
+/** Makes TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
+const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): Command => ({
+  ...READ,
+  name,
+  arity: 2,
+  keys: ONE_KEY,
+  summary: 'Reads when a key expires.',
+  run: (space, args, reply) => {
+    const value = space.item(keyAt(args, 1))
+    if (value === null) reply.integer(-2)
+    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, space.wallMs))
+  },
+})
+
+/** Reads the options of EXPIRE. @returns whether they allow to replace one time of expiry by another. */
+function conditionIn(args: Args): (now: number, next: number) => boolean {
+  const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
+  for (const option of args.texts(3))
+    if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
+  const [nx, xx, gt, lt] = [given.has('NX'), given.has('XX'), given.has('GT'), given.has('LT')]
+  if (nx && (xx || gt || lt))
+    throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
+  if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
+  // A key without a time to live (0) counts as one that expires last.
+  return (now, next) => (now === 0 ? !xx && !gt : !nx && !(gt && next <= now) && !(lt && next >= now))
+}
+
+const expire = (name: string, unitMs: number, relative: boolean): Command => ({
+  ...WRITE,
+  name,
+  arity: -3,
+  keys: ONE_KEY,
+  summary: 'Sets the time to live of a key.',
+  run: (space, args, reply) => {
+    const { wallMs } = space
+    const [key, expiry] = [keyAt(args, 1), expiryAt(args, 2, { unitMs, relative }, { wallMs, name })]
+    const allows = args.count > 3 ? conditionIn(args) : () => true
+    const old = space.item(key)
+    const applies = old !== null && allows(old.expiresAtWallMs, momentOf(expiry, wallMs))
+    if (applies) space.expire(key, expiry)
+    reply.integer(applies ? 1 : 0)
+  },
+})
+
+function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
+  const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
+  if (space.item(from) === null) throw new ReplyError(NO_KEY)
+  if (onlyIfFree && space.item(to) !== null) return false
+  if (from === to) return true
+  space.copy(from, to)
+  space.delete(from)
+  return true
+}
+
+const copy: Run = (space, args, reply) => {
+  let replace = false
+  for (let i = 3; i < args.count; i++) {
+    const option = args.upper(i)
+    if (option === 'REPLACE') replace = true
+    else if (option === 'DB' && i + 1 < args.count) {
+      i++
+      if (areaOf(integer(args, i)) !== args.area) throw new ReplyError('ERR DB index is out of range')
+    } else syntaxError()
+  }
+  const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
+  if (from === to) throw new ReplyError('ERR source and destination objects are the same')
+  if (space.item(from) === null || (!replace && space.item(to) !== null)) return reply.integer(0)
+  space.copy(from, to)
+  reply.integer(1)
+}
+
+const OBJECT_HELP = [
+  'OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:',
+  'ENCODING <key>',
+  '    Return the kind of internal representation used in order to store the value',
+  '    associated with a <key>.',
+  'FREQ <key>',
+  '    Return the access frequency index of the <key>. The returned integer is',
+  '    proportional to the logarithm of the recent access frequency of the key.',
+  'IDLETIME <key>',
+  '    Return the idle time of the <key>, that is the approximated number of',
+  '    seconds elapsed since the last access to the key.',
+  'REFCOUNT <key>',
+  '    Return the number of references of the value associated with the specified',
+  '    <key>.',
+  'HELP',
+  '    Prints this help.',
+]
+
+const object: Run = (space, args, reply) => {
+  const subcommand = args.upper(1)
+  if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
+  const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
+  if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
+  if (args.count !== 3) throw new ReplyError(wrongArity(`object|${args.lower(1)}`))
+  const found = space.item(keyAt(args, 2))
+  if (found === null) return reply.null()
+  if (subcommand === 'ENCODING') reply.text(encodingOf(found.value))
+  else if (subcommand === 'FREQ')
+    throw new ReplyError(
+      'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
+    )
+  else reply.integer(subcommand === 'REFCOUNT' ? 1 : 0)
+}
+
+/** Memory that a key needs besides its name and value; an estimate. */
+const OVERHEAD_BYTES = 64
+
+const memory: Run = (space, args, reply) => {
+  if (args.upper(1) !== 'USAGE')
+    throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
+  if (args.count < 3) throw new ReplyError(wrongArity('memory|usage'))
+  if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES')) syntaxError()
+  if (args.count === 5 && integer(args, 4) < 0) syntaxError()
+  const found = space.item(keyAt(args, 2))
+  if (found === null) return reply.null()
+  reply.integer(OVERHEAD_BYTES + args.length(2) + found.value.length)
+}
+
+const type: Run = (space, args, reply) => {
+  const found = space.item(keyAt(args, 1))
+  reply.simple(found === null ? 'none' : (rootOf(found.value)?.type ?? 'string'))
+}
+
+const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyAt(args, 2)] : [])
+
+export const KEY_COMMANDS: readonly Command[] = [
+  { ...WRITE, name: 'del', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
+  { ...WRITE, name: 'unlink', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
+  count('exists'),
+  count('touch'),
+  { ...READ, name: 'type', arity: 2, keys: ONE_KEY, summary: 'Reads the type of a value.', run: type },
+  timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
+  timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
+  timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),
+  timeOf('pexpiretime', (at) => at),
+  expire('expire', 1000, true),
+  expire('pexpire', 1, true),
+  expire('expireat', 1000, false),
+  expire('pexpireat', 1, false),
+  {
+    ...WRITE,
+    name: 'persist',
+    arity: 2,
+    keys: ONE_KEY,
+    summary: 'Removes the time to live.',
+    run: (space, args, reply) => {
+      const old = space.item(keyAt(args, 1))
+      const had = old !== null && old.expiresAtWallMs !== 0
+      if (had) space.expire(keyAt(args, 1), NEVER)
+      reply.integer(had ? 1 : 0)
+    },
+  },
+  {
+    ...WRITE,
+    flags: ['write'],
+    name: 'rename',
+    arity: 3,
+    keys: TWO_KEYS,
+    summary: 'Gives a value another key.',
+    run: (space, args, reply) => {
+      rename(space, args, false)
+      reply.ok()
+    },
+  },
+  {
+    ...WRITE,
+    name: 'renamenx',
+    arity: 3,
+    keys: TWO_KEYS,
+    summary: 'Gives a value another key, if that one is free.',
+    run: (space, args, reply) => reply.integer(rename(space, args, true) ? 1 : 0),
+  },
+  {
+    ...WRITE,
+    flags: ['write', 'denyoom'],
+    name: 'copy',
+    arity: -3,
+    keys: TWO_KEYS,
+    summary: 'Copies a value to another key.',
+    run: copy,
+  },
+  {
+    name: 'object',
+    arity: -2,
+    flags: ['readonly'],
+    keysOf: thirdIsKey,
+    group: 'generic',
+    summary: 'Reads how a value is stored.',
+    subcommands: ['encoding', 'freq', 'idletime', 'refcount', 'help'],
+    run: object,
+  },
+  {
+    name: 'memory',
+    arity: -2,
+    flags: ['readonly'],
+    keysOf: thirdIsKey,
+    group: 'server',
+    summary: 'Estimates the memory of a key.',
+    subcommands: ['usage'],
+    run: memory,
+  },
+]

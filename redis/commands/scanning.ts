@@ -1,0 +1,273 @@
+/** Commands on all keys that a connection finds at its port (keyspace.ts). */
+
+import type { Scanned } from '../../client/scan.ts'
+import { sleep } from '../../client/sleep.ts'
+import { rootOf } from '../../protocol/collections.ts'
+import type { WriteResult } from '../../protocol/commands.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { commonRanges, joinRanges, SLOT_COUNT } from '../../protocol/slots.ts'
+import { ask } from '../chain-access.ts'
+import { anchorIn, anchorOf, type Cursors, type ScanPosition } from '../cursors.ts'
+import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
+import {
+  asReplyError,
+  databaseKeys,
+  MOVE_PATIENCE_MS,
+  PAGE_KEYS,
+  SLOTS_LEFT,
+  shownRoutes,
+  shownSlots,
+  storedKeys,
+  totalHere,
+  totalOfChains,
+} from '../keyspace.ts'
+import { integer, toInt64 } from '../numbers.ts'
+import { maySee } from '../permissions.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
+import { ReplyWriter } from '../reply-writer.ts'
+import type { Args } from '../request-reader.ts'
+import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
+import { LIMITS } from '../settings.ts'
+
+const DELETE_KEYS = 500
+const DELETE_RETRY_MS = 50
+const COUNT = 10
+/** The anchor of a cursor is nearly always close to where this server was, so it is sought in short pages. */
+const NEAR_KEYS = 64
+/** Longest reply of KEYS. */
+const KEYS_BYTES_MAX = LIMITS.outputBytesMax / 2
+
+const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
+
+/** A key and its chain, without the value, which may be large. */
+type Found = Pick<Scanned, 'chain' | 'key'>
+
+/** Takes the first keys of a scan. */
+async function firstOf(scan: AsyncIterable<Scanned>, count: number): Promise<Found[]> {
+  const found: Found[] = []
+  if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
+  return found
+}
+
+async function keys(session: RedisSession, args: Args): Promise<Answer> {
+  const pattern = patternAt(args, 1)
+  // The reply is written bit by bit, because a million keys are too many for one piece.
+  const found = new ReplyWriter(256)
+  let [count, bytes] = [0, 0]
+  for await (const { key } of databaseKeys(session, {
+    slots: shownSlots(session),
+    prefix: prefixOf(pattern),
+  })) {
+    const name = nameOf(session, key)
+    if (!matchesGlob(pattern, name) || !maySee(session.principal, key)) continue
+    found.text(name)
+    count++
+    bytes += key.length + 16
+    if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
+  }
+  return (reply) => {
+    reply.array(count)
+    if (count > 0) reply.relay(found.written)
+  }
+}
+
+interface ScanOptions {
+  readonly pattern: string | null
+  readonly count: number
+  readonly type: string | null
+}
+
+function scanOptions(args: Args): ScanOptions {
+  let [pattern, count, type]: [string | null, number, string | null] = [null, COUNT, null]
+  for (let i = 2; i < args.count; i += 2) {
+    const option = args.upper(i)
+    if (i + 1 >= args.count) syntaxError()
+    if (option === 'COUNT') {
+      count = integer(args, i + 1)
+      if (count < 1) syntaxError()
+    } else if (option === 'MATCH') pattern = patternAt(args, i + 1)
+    else if (option === 'TYPE') type = args.lower(i + 1)
+    else syntaxError()
+  }
+  return { pattern, count, type }
+}
+
+/** Looks for the key that an anchor stands for. @returns the position before it; null if it was deleted. */
+async function findAnchor(
+  session: RedisSession,
+  start: ScanPosition,
+  anchor: number,
+): Promise<ScanPosition | null> {
+  let { after } = start
+  for await (const { key } of databaseKeys(session, {
+    ...start,
+    count: after === null ? PAGE_KEYS : NEAR_KEYS,
+  })) {
+    if (anchorOf(key) === anchor) return { slots: start.slots, after }
+    after = key
+  }
+  return null
+}
+
+/**
+ * Finds the position at which a scan goes on. The scan begins again if the next key was deleted and another
+ * server gave the last answer. It then shows keys twice, which SCAN may do, and leaves none out.
+ */
+async function positionOf(session: RedisSession, cursor: string, cursors: Cursors): Promise<ScanPosition> {
+  const shown = shownSlots(session)
+  if (cursor === '0') return { slots: shown, after: null }
+  const last = cursors.lastOf(cursor)
+  if (last?.isExact === true) return last.position
+  // After a failover, the chain of the scan may be one among several at this port.
+  const ofChains = session.door.proxies
+    ? []
+    : shownRoutes(session).map(({ config }) => joinRanges(config.slots))
+  const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
+  if (fitting.length === 0) {
+    const hint = session.door.topology.routes.length > 1 && !session.door.proxies
+    throw new ReplyError(
+      `ERR invalid cursor${hint ? ': it is of another shard. Scan each master by itself' : ''}`,
+    )
+  }
+  const start = { slots: joinRanges(fitting.flat()), after: null }
+  const near = last && (await findAnchor(session, { ...start, after: last.position.after }, anchorIn(cursor)))
+  return near ?? (await findAnchor(session, start, anchorIn(cursor))) ?? start
+}
+
+async function scan(session: RedisSession, args: Args): Promise<Answer> {
+  const { door, principal } = session
+  if (principal === null) return sayPage('0', [])
+  const cursor = args.text(1)
+  if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')
+  const { pattern, count, type } = scanOptions(args)
+  const cursors = door.cursorsOf(principal)
+  const position = await positionOf(session, cursor, cursors)
+  const shown: string[] = []
+  let { after } = position
+  let left = Math.min(count, PAGE_KEYS)
+  for await (const { key, value } of databaseKeys(session, { ...position, count: left + 1 })) {
+    if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    after = key
+    const name = nameOf(session, key)
+    const isWanted = type === null || type === (rootOf(value.value)?.type ?? 'string')
+    if (isWanted && (pattern === null || matchesGlob(pattern, name)) && maySee(principal, key))
+      shown.push(name)
+  }
+  return sayPage('0', shown)
+}
+
+const sayPage =
+  (cursor: string, shown: readonly string[]): Answer =>
+  (reply) => {
+    reply.array(2)
+    reply.text(cursor)
+    reply.texts(shown)
+  }
+
+/** Picks a random key among the first ones. */
+async function randomKey(session: RedisSession): Promise<Answer> {
+  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS).catch(
+    (error: unknown) => {
+      // This client has begun no scan, so the same command may succeed.
+      const isMoved = error instanceof ReplyError && error.message === SLOTS_LEFT
+      throw isMoved ? new ReplyError('TRYAGAIN some slots have just left this server') : error
+    },
+  )
+  const picked = first[Math.floor(session.door.ports.rng.next() * first.length)]
+  return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
+}
+
+async function countKeys(session: RedisSession): Promise<Answer> {
+  const total = session.area === '' ? await totalOfChains(session) : null
+  let scanned = 0
+  if (total === null) for await (const _ of databaseKeys(session, { slots: shownSlots(session) })) scanned++
+  return (reply) => reply.integer(total ?? scanned)
+}
+
+function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
+  const total = totalHere(session)
+  if (total === null)
+    throw new ReplyError('ERR slots have just moved: for a moment, DBSIZE only works outside MULTI')
+  reply.integer(total)
+}
+
+/**
+ * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
+ * between the read of a page and its deletion, that page is read again.
+ */
+async function flush(session: RedisSession, args: Args): Promise<Answer> {
+  if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) syntaxError()
+  if (isReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
+  const keysOf = args.lower(0) === 'flushall' ? storedKeys : databaseKeys
+  const slots = shownSlots(session)
+  const { timers } = session.door.ports
+  let after: Key | null = null
+  let advancedAtMs = timers.nowMs()
+  let hasBegun = false
+  try {
+    for (;;) {
+      const page: Found[] = await firstOf(keysOf(session, { slots, after, count: DELETE_KEYS }), DELETE_KEYS)
+      if (page.length === 0) return (reply) => reply.ok()
+      hasBegun = true
+      try {
+        await deleteKeys(session, page)
+        after = page.at(-1)?.key ?? null
+        advancedAtMs = timers.nowMs()
+      } catch (error) {
+        if (!isMoved(error) || timers.nowMs() - advancedAtMs > MOVE_PATIENCE_MS) throw error
+        await sleep(timers, DELETE_RETRY_MS)
+      }
+    }
+  } catch (cause) {
+    const error = asReplyError(session.door, cause)
+    if (!hasBegun || !(error instanceof ReplyError)) throw error
+    throw new ReplyError(`UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`)
+  }
+}
+
+const isMoved = (error: unknown): boolean =>
+  error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
+
+/** @throws {StoreError} the first failure. No deletion is under way then. */
+async function deleteKeys({ door: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
+  for (const chain of new Set(found.map((each) => each.chain))) {
+    const writes = found
+      .filter((each) => each.chain === chain)
+      .map(({ key }) => ({ type: 'delete' as const, key }))
+    const command = { type: 'transaction', compares: [], reads: [], writes } as const
+    await ask<WriteResult>(store, (done) => store.write(chain, command, done))
+  }
+}
+
+/** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
+export async function keysInSlot(session: RedisSession, args: Args): Promise<Key[]> {
+  const slot = Number(toInt64(args.text(2)) ?? -1n)
+  if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
+  const most = args.count > 3 ? Number(toInt64(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
+  if (most < 0) throw new ReplyError('ERR Invalid number of keys')
+  const slots = commonRanges(shownSlots(session), [[slot, slot]])
+  return (await firstOf(databaseKeys(session, { slots }), most)).map(({ key }) => key)
+}
+
+const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const
+const FLUSH = { flags: ['write'], group: 'server', arity: -1, isQueued: () => false } as const
+
+export const SCAN_COMMANDS: readonly SessionCommand[] = [
+  { ...SCAN, name: 'keys', arity: 2, summary: 'Finds the keys that match a pattern.', serve: keys },
+  { ...SCAN, name: 'scan', arity: -2, summary: 'Reads the next keys of a scan.', serve: scan },
+  { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', serve: randomKey },
+  {
+    name: 'dbsize',
+    arity: 1,
+    flags: ['readonly', 'fast'],
+    group: 'server',
+    summary: 'Counts the keys.',
+    // In a transaction it cannot wait for other servers, as a proxy would have to.
+    isQueued: ({ proxies }) => !proxies,
+    serve: (session, _, reply, mayWait) =>
+      mayWait ? countKeys(session) : countInTransaction(session, reply),
+  },
+  { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', serve: flush },
+  { ...FLUSH, name: 'flushdb', summary: 'Deletes every key of a database.', serve: flush },
+]

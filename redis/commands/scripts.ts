@@ -1,0 +1,167 @@
+/** Scripts in Lua. The head runs them in one piece, and the chain keeps what they have changed. */
+
+import { ownerOf, type Principal } from '../../protocol/access.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { READ_BYTES_MAX } from '../../protocol/limits.ts'
+import { type Command, isWrite, keysFrom, keysOf, takes } from '../command.ts'
+import { scriptFlags } from '../lua/shebang.ts'
+import { TimeBudget } from '../lua/time-budget.ts'
+import { integer } from '../numbers.ts'
+import { refusalOf } from '../permissions.ts'
+import { ProgramStopped, ReplyError } from '../reply-error.ts'
+import { ReplyWriter } from '../reply-writer.ts'
+import { Args } from '../request-reader.ts'
+import { runCommand } from '../run-command.ts'
+import { ScriptKeys } from '../script-keys.ts'
+import type { Scripts } from '../scripts.ts'
+import type { SessionCommand } from '../session.ts'
+import type { Space } from '../space.ts'
+import { container, refusing, type Subcommands } from './container.ts'
+
+/** Finds the command that a request names; null if there is none. */
+type Find = (args: Args) => Command | null
+
+/** The replies to the commands of the script that runs. */
+const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
+
+/** The keys that a script was given. @throws {ReplyError} their number is wrong. */
+function keysGiven(args: Args): Key[] {
+  const count = integer(args, 2)
+  if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
+  if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
+  return keysFrom(args, 3, count)
+}
+
+/** Leaves out empty KEYS, which the store cannot have. django-cacheops passes an empty prefix there. */
+const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
+
+/** Makes an EVAL of a call by hash, because the head of the chain may not know the script. */
+function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
+  if (source === undefined) return null
+  const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
+  complete.area = args.area
+  return complete
+}
+
+function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
+  const { scripts } = space.host
+  const source = args.text(1)
+  const given = keysGiven(args)
+  const allowed = new ScriptKeys(keysDeclared(args), space)
+  const { area } = args
+  const writes = mayWrite && scriptFlags(source)?.has('no-writes') !== true
+  const call = (request: Args, protocol: 2 | 3): Uint8Array => {
+    request.area = area
+    inner.rewind(0)
+    inner.protocol = protocol
+    try {
+      runCommand(space, { command: checked(find(request), request, allowed, writes), args: request }, inner)
+    } catch (error) {
+      if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
+      inner.error(error.message)
+    }
+    return inner.memory
+  }
+  const isAllowed = (request: Args) => {
+    request.area = area
+    return mayRun(space.user, find(request), request)
+  }
+  const words = args.texts(3)
+  const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
+  scripts.interpreter.run(script, call, reply, space.scriptTime)
+}
+
+/**
+ * Whether a user may run a command; null if there is no such command. If no Redis door asks, the user is not
+ * known here, and may do what scripts can do with their keys.
+ */
+function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
+  if (command === null) return null
+  if (user === null) return !isMessage(command)
+  try {
+    return refusalOf(user, command, args) === null
+  } catch (error) {
+    // These arguments do not say where the keys are, so there is no key that the user may not use.
+    if (error instanceof ReplyError) return true
+    throw error
+  }
+}
+
+/** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
+function checked(command: Command | null, args: Args, keys: ScriptKeys, mayWrite: boolean): Command {
+  if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
+  if (!takes(command, args))
+    throw new ReplyError('ERR Wrong number of args calling Redis command from script')
+  if (command.flags.includes('noscript') || command.run === undefined)
+    throw new ReplyError('ERR This Redis command is not allowed from script')
+  if ((isWrite(command) || isMessage(command)) && !mayWrite)
+    throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
+  for (const key of keysOf(command, args)) keys.admit(key, isWrite(command) ? 'write' : 'read')
+  return command
+}
+
+const isMessage = ({ flags }: Command): boolean => flags.includes('pubsub')
+
+function evaluation(name: string, find: Find): Command {
+  const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
+  return {
+    name,
+    arity: -3,
+    flags: isReadOnly ? ['readonly', 'noscript', 'movablekeys'] : ['write', 'noscript', 'movablekeys'],
+    group: 'scripting',
+    summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
+    keysOf: keysDeclared,
+    ...(!isHash && { remember: (args: Args, scripts: Scripts) => scripts.remember(args.text(1)) }),
+    ...(isHash && {
+      complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
+    }),
+    run: (space, args, reply) => {
+      // Only a hash that nobody knows has not been replaced.
+      if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
+      run(space, args, reply, !isReadOnly, find)
+    },
+  }
+}
+
+const SCRIPT: Subcommands = {
+  load: {
+    arity: 3,
+    serve: ({ door, principal, multi }, args, reply) => {
+      const { scripts, ports } = door.host
+      const source = args.text(2)
+      scripts.interpreter.load(source, multi.loadTime ?? new TimeBudget(ports.scriptTimer))
+      reply.text(scripts.keep(source, principal === null ? '' : ownerOf(principal)))
+    },
+  },
+  exists: {
+    arity: -3,
+    serve: ({ door }, args, reply) => {
+      reply.array(args.count - 2)
+      for (let i = 2; i < args.count; i++)
+        reply.integer(door.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
+    },
+  },
+  flush: {
+    arity: -2,
+    serve: ({ door }, args, reply) => {
+      if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
+        throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
+      door.host.scripts.forgetAll()
+      reply.ok()
+    },
+  },
+  kill: refusing(2, 'NOTBUSY No scripts in execution right now.'),
+}
+
+export const scriptCommands = (find: Find): readonly SessionCommand[] => [
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
+  {
+    ...container('script', SCRIPT),
+    remember: (args, scripts) => {
+      if (args.count === 3 && args.lower(1) === 'load') scripts.remember(args.text(2))
+    },
+    flags: ['noscript'],
+    group: 'scripting',
+    summary: 'Keeps scripts, so that EVALSHA needs only their hash.',
+  },
+]

@@ -1,0 +1,238 @@
+/** Unions, intersections and differences of sets and sorted sets. */
+import type { Key } from '../../protocol/ids.ts'
+import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
+import { integer, toScore } from '../numbers.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { type Scored, scoreOf } from '../sorted-set.ts'
+import type { Space } from '../space.ts'
+import { countAt } from './members.ts'
+import { showMembers, storeMembers } from './sorted-sets.ts'
+
+type Operation = 'union' | 'inter' | 'diff'
+type Aggregate = (a: number, b: number) => number
+
+interface Source {
+  /** Null: the key is absent, which means an empty set. */
+  readonly members: Collection | null
+  readonly weight: number
+}
+
+const sum: Aggregate = (a, b) => orZero(a + b)
+const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.min, MAX: Math.max }
+/** The sum of opposite infinities, and their product with 0, count as 0. */
+const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
+
+/** A member of a plain set has the score 1. */
+const scoreIn = ({ members, weight }: Source, value: Uint8Array): number =>
+  orZero(weight * (members?.type === 'set' ? 1 : scoreOf(value)))
+
+/** Combines sources. A difference keeps the scores of the first one. */
+function combine(operation: Operation, sources: readonly Source[], aggregate = sum): Map<string, number> {
+  const found = new Map<string, number>()
+  if (operation === 'union') {
+    for (const source of sources)
+      for (const { name, value } of source.members?.members() ?? []) {
+        const score = scoreIn(source, value)
+        const other = found.get(name)
+        found.set(name, other === undefined ? score : aggregate(other, score))
+      }
+    return found
+  }
+  const bySize = operation === 'inter' ? [...sources].sort((a, b) => sizeOf(a) - sizeOf(b)) : sources
+  const [first, ...others] = bySize
+  for (const { name, value } of first?.members?.members() ?? []) {
+    let score: number | null = first === undefined ? null : scoreIn(first, value)
+    for (const other of others) {
+      const held = other.members?.get(name) ?? null
+      if ((held === null) === (operation === 'inter')) score = null
+      if (score === null) break
+      if (held !== null) score = aggregate(score, scoreIn(other, held))
+    }
+    if (score !== null) found.set(name, score)
+  }
+  return found
+}
+
+const sizeOf = ({ members }: Source): number => members?.size ?? 0
+
+/** Reads the keys that follow their number. @throws {ReplyError} the number is wrong. */
+function keysCounted(args: Args, at: number): Key[] {
+  const count = integer(args, at)
+  if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
+  if (count > args.count - at - 1) syntaxError()
+  return keysFrom(args, at + 1, count)
+}
+
+interface Options {
+  readonly weights: readonly number[]
+  readonly aggregate: Aggregate
+  readonly withScores: boolean
+  readonly limit: number
+}
+
+type Allowed = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
+
+/** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
+function optionsIn(args: Args, at: number, count: number, allowed: readonly Allowed[]): Options {
+  let weights: number[] = []
+  let [aggregate, withScores, limit] = [sum, false, Infinity]
+  for (let i = at; i < args.count; i++) {
+    const option = allowed.find((each) => each === args.upper(i))
+    const left = args.count - i - 1
+    if (option === 'WITHSCORES') withScores = true
+    else if (option === 'WEIGHTS' && left >= count) {
+      weights = Array.from({ length: count }, (_, at) => toScore(args.text(i + 1 + at)))
+      if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
+      i += count
+    } else if (option === 'AGGREGATE' && left >= 1) aggregate = AGGREGATES[args.upper(++i)] ?? syntaxError()
+    else if (option === 'LIMIT' && left >= 1)
+      limit = countAt(args, ++i, "ERR LIMIT can't be negative") || Infinity
+    else syntaxError()
+  }
+  return { weights, aggregate, withScores, limit }
+}
+
+const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
+  Array.from(scores, ([name, score]) => ({ name, score })).sort((a, b) =>
+    a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1,
+  )
+
+/** The cost of sorting and showing one member of the result. */
+const COST_OF_SORTED = 2
+
+/** Combines the sorted sets whose number stands at `at`. Plain sets are allowed among them. */
+function combineSorted(
+  space: Space,
+  args: Args,
+  { operation, at, allowed }: { operation: Operation; at: number; allowed: readonly Allowed[] },
+): { readonly scores: Map<string, number>; readonly options: Options } {
+  const keys = keysCounted(args, at)
+  const found = keys.map((key) => collectionAt(space, key, 'zset', 'set'))
+  const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
+  const sources = found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 }))
+  const scores = combine(operation, sources, options.aggregate)
+  space.spend(scores.size * COST_OF_SORTED)
+  return { scores, options }
+}
+
+const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
+
+/** Makes ZUNION, ZINTER or ZDIFF. */
+const sorted = (operation: Operation): Command => ({
+  name: `z${operation}`,
+  arity: -3,
+  flags: ['readonly'],
+  group: 'sorted-set',
+  keysOf: (args) => keysCounted(args, 1),
+  summary: 'Combines sorted sets.',
+  run: (space, args, reply) => {
+    const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
+    const { scores, options } = combineSorted(space, args, { operation, at: 1, allowed })
+    showMembers(inOrderOf(scores), reply, options)
+  },
+})
+
+/** Makes ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
+const sortedStore = (operation: Operation): Command => ({
+  name: `z${operation}store`,
+  arity: -4,
+  flags: ['write', 'denyoom'],
+  group: 'sorted-set',
+  keysOf: (args) => [keyAt(args, 1), ...keysCounted(args, 2)],
+  summary: 'Combines sorted sets and stores the result.',
+  run: (space, args, reply) => {
+    const allowed = operation === 'diff' ? [] : MIXED
+    const { scores } = combineSorted(space, args, { operation, at: 2, allowed })
+    storeMembers(space, keyAt(args, 1), inOrderOf(scores))
+    reply.integer(scores.size)
+  },
+})
+
+const countSorted: Run = (space, args, reply) => {
+  const { scores, options } = combineSorted(space, args, { operation: 'inter', at: 1, allowed: ['LIMIT'] })
+  reply.integer(Math.min(scores.size, options.limit))
+}
+
+const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]): Map<string, number> =>
+  combine(
+    operation,
+    keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
+  )
+
+/** Makes SUNION, SINTER, SDIFF and, as an intersection of one set, SMEMBERS. */
+const plain = (name: string, operation: Operation, arity = -2): Command => ({
+  name,
+  arity,
+  flags: ['readonly'],
+  group: 'set',
+  keys: ALL_KEYS,
+  summary: 'Reads the members that are in any, all, or only the first of the sets.',
+  run: (space, args, reply) => {
+    if (args.count > 2) return reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()])
+    // The members of one set are all different. A map of them would take as long as reading them.
+    const members = collectionAt(space, keyAt(args, 1), 'set')?.members() ?? []
+    reply.textSet(Array.from(members, ({ name }) => name))
+  },
+})
+
+/** Makes SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
+const plainStore = (operation: Operation): Command => ({
+  name: `s${operation}store`,
+  arity: -3,
+  flags: ['write', 'denyoom'],
+  group: 'set',
+  keys: ALL_KEYS,
+  summary: 'Combines sets and stores the result.',
+  run: (space, args, reply) => {
+    const found = combinePlain(space, operation, keysFrom(args, 2))
+    const key = keyAt(args, 1)
+    space.delete(key)
+    const set = openCollection(space, key, 'set')
+    for (const name of found.keys()) set.set(name, NO_VALUE)
+    if (found.size > 0) set.close()
+    reply.integer(found.size)
+  },
+})
+
+/** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
+function keysOfCount(args: Args): Key[] {
+  const count = countAt(args, 1, 'ERR numkeys should be greater than 0')
+  if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
+  if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
+  return keysFrom(args, 2, count)
+}
+
+const countPlain: Run = (space, args, reply) => {
+  const keys = keysOfCount(args)
+  const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
+  const { size } = combinePlain(space, 'inter', keys)
+  reply.integer(Math.min(size, limit))
+}
+
+const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
+
+export const SET_ALGEBRA_COMMANDS: readonly Command[] = [
+  plain('smembers', 'inter', 2),
+  plain('sinter', 'inter'),
+  plain('sunion', 'union'),
+  plain('sdiff', 'diff'),
+  plainStore('inter'),
+  plainStore('union'),
+  plainStore('diff'),
+  { ...COUNT, name: 'sintercard', group: 'set', keysOf: keysOfCount, run: countPlain },
+  sorted('inter'),
+  sorted('union'),
+  sorted('diff'),
+  sortedStore('inter'),
+  sortedStore('union'),
+  sortedStore('diff'),
+  {
+    ...COUNT,
+    name: 'zintercard',
+    group: 'sorted-set',
+    keysOf: (args) => keysCounted(args, 1),
+    run: countSorted,
+  },
+]

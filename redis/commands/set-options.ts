@@ -1,0 +1,82 @@
+/** Options of SET: its condition, and the time at which the value expires. */
+import type { Condition, Expiry } from '../../protocol/commands.ts'
+import { asMillis } from '../../protocol/ids.ts'
+import { MILLIS_MAX } from '../../protocol/limits.ts'
+import { expiryTime, int64 } from '../numbers.ts'
+import { ReplyError, syntaxError } from '../reply-error.ts'
+import type { Args } from '../request-reader.ts'
+import { KEEP, NEVER } from '../space.ts'
+
+interface SetOptions {
+  readonly condition: Condition | null
+  readonly expiry: Expiry
+  readonly get: boolean
+}
+
+const PLAIN: SetOptions = { condition: null, expiry: NEVER, get: false }
+
+/** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
+export interface TimeUnit {
+  readonly unitMs: number
+  readonly relative: boolean
+}
+
+const TIMES: Readonly<Record<string, TimeUnit>> = {
+  EX: { unitMs: 1000, relative: true },
+  PX: { unitMs: 1, relative: true },
+  EXAT: { unitMs: 1000, relative: false },
+  PXAT: { unitMs: 1, relative: false },
+}
+
+export const isTimeOption = (option: string): boolean => option in TIMES
+
+/** @throws {ReplyError} an option is unknown, or excluded by another one. */
+export function readSetOptions(args: Args, first: number, wallMs: number, name = 'set'): SetOptions {
+  if (args.count <= first) return PLAIN
+  let condition: Condition | null = null
+  let expiry: Expiry | null = null
+  let get = false
+  for (let i = first; i < args.count; i++) {
+    const option = args.upper(i)
+    const time = TIMES[option]
+    if (time !== undefined && expiry === null && i + 1 < args.count) {
+      i++
+      expiry = positiveExpiry(args, i, time, { wallMs, name })
+    } else if ((option === 'NX' || option === 'XX') && condition === null)
+      condition = { type: option === 'NX' ? 'absent' : 'present' }
+    else if (option === 'KEEPTTL' && expiry === null) expiry = KEEP
+    else if (option === 'GET') get = true
+    else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) syntaxError()
+  }
+  return { condition, expiry: expiry ?? NEVER, get }
+}
+
+/** @throws {ReplyError} the time is not positive, or has more than 64 bits. */
+export function positiveExpiry(
+  args: Args,
+  index: number,
+  unit: TimeUnit,
+  call: { readonly wallMs: number; readonly name: string },
+): Exclude<Expiry, { type: 'keep' }> {
+  if (int64(args, index) <= 0n) throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
+  return expiryAt(args, index, unit, call)
+}
+
+/**
+ * Reads the expiry that an argument asks for. A time from now stays relative, and the head adds it to its own
+ * clock; this server's clock only decides what Redis would refuse. A negative time becomes a moment long
+ * past.
+ *
+ * @throws {ReplyError} the time has more than 64 bits.
+ */
+export function expiryAt(
+  args: Args,
+  index: number,
+  { unitMs, relative }: TimeUnit,
+  { wallMs, name }: { readonly wallMs: number; readonly name: string },
+): Exclude<Expiry, { type: 'keep' }> {
+  const ms = int64(args, index) * BigInt(unitMs)
+  const at = expiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
+  if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
+  return { type: 'set', atWallMs: asMillis(relative ? 1 : Math.max(1, at)) }
+}

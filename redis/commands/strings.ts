@@ -1,0 +1,182 @@
+/** Commands on string values. */
+import { holds } from '../../chain/evaluate.ts'
+import { isRoot } from '../../protocol/collections.ts'
+import type { Expiry, Versioned } from '../../protocol/commands.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { ALL_KEYS, type Command, keyAt, ONE_KEY, PAIRS, type Run } from '../command.ts'
+import { integer } from '../numbers.ts'
+import { ReplyError, syntaxError, TOO_LONG, wrongArity } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
+import type { Args } from '../request-reader.ts'
+import { KEEP, NEVER, type Space } from '../space.ts'
+import { isTimeOption, positiveExpiry, readSetOptions } from './set-options.ts'
+
+const STRING = { group: 'string', keys: ONE_KEY } as const
+const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
+const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
+const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
+const FAST = { ...STRING, flags: ['write', 'denyoom', 'fast'] } as const
+const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
+
+const EMPTY = new Uint8Array(0)
+
+export const showValue = (found: Versioned | null, reply: ReplyWriter): void =>
+  reply.bulkOrNull(found?.value ?? null)
+
+const bytesOf = (space: Space, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
+
+const get: Run = (space, args, reply) => showValue(space.get(keyAt(args, 1)), reply)
+
+const length: Run = (space, args, reply) => reply.integer(bytesOf(space, keyAt(args, 1)).length)
+
+const set: Run = (space, args, reply) => {
+  const { condition, expiry, get } = readSetOptions(args, 3, space.wallMs)
+  const key = keyAt(args, 1)
+  const old = get ? space.get(key) : space.item(key)
+  const applies = condition === null || holds(condition, old)
+  if (applies) space.put(key, args.bytes(2), expiry)
+  if (get) showValue(old, reply)
+  else if (applies) reply.ok()
+  else reply.null()
+}
+
+/** Makes SETEX and PSETEX. */
+const setWithTime = (name: string, unitMs: number): Command => ({
+  ...WRITE,
+  name,
+  arity: 4,
+  summary: 'Sets a value and its time to live.',
+  run: (space, args, reply) => {
+    const expiry = positiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
+    space.put(keyAt(args, 1), args.bytes(3), expiry)
+    reply.ok()
+  },
+})
+
+const getAndSet: Run = (space, args, reply) => {
+  get(space, args, reply)
+  space.put(keyAt(args, 1), args.bytes(2), NEVER)
+}
+
+const getAndDelete: Run = (space, args, reply) => {
+  get(space, args, reply)
+  space.delete(keyAt(args, 1))
+}
+
+/** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
+function pairsIn(args: Args): number[] {
+  if (args.count % 2 === 0) throw new ReplyError(wrongArity(args.lower(0)))
+  return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
+}
+
+function putAll(space: Space, args: Args): void {
+  for (const i of pairsIn(args)) space.put(keyAt(args, i), args.bytes(i + 1), NEVER)
+}
+
+const setAll: Run = (space, args, reply) => {
+  putAll(space, args)
+  reply.ok()
+}
+
+const setAllIfAbsent: Run = (space, args, reply) => {
+  const applies = pairsIn(args).every((i) => space.item(keyAt(args, i)) === null)
+  if (applies) putAll(space, args)
+  reply.integer(applies ? 1 : 0)
+}
+
+const append: Run = (space, args, reply) => {
+  const key = keyAt(args, 1)
+  const before = bytesOf(space, key)
+  reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
+}
+
+/** Writes a part into a value, which grows if it has to. @returns the new length. */
+function overwrite(space: Space, key: Key, before: Uint8Array, offset: number, part: Uint8Array): number {
+  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG)
+  const value = new Uint8Array(Math.max(before.length, offset + part.length))
+  value.set(before)
+  value.set(part, offset)
+  space.put(key, value, KEEP)
+  return value.length
+}
+
+const setRange: Run = (space, args, reply) => {
+  const offset = integer(args, 2)
+  if (offset < 0) throw new ReplyError('ERR offset is out of range')
+  const key = keyAt(args, 1)
+  const before = bytesOf(space, key)
+  const part = args.bytes(3)
+  reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
+}
+
+const getWithExpiry: Run = (space, args, reply) => {
+  const key = keyAt(args, 1)
+  const option = args.count > 2 ? args.upper(2) : ''
+  const persists = option === 'PERSIST' && args.count === 3
+  const hasTime = args.count === 4 && isTimeOption(option)
+  if (args.count > 2 && !persists && !hasTime) syntaxError()
+  const old = space.get(key)
+  if (old === null) return reply.null()
+  let expiry: Expiry | null = persists ? NEVER : null
+  if (hasTime) expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
+  reply.bulk(old.value)
+  const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
+  if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
+}
+
+const getRange: Run = (space, args, reply) => {
+  const [first, last] = [integer(args, 2), integer(args, 3)]
+  const value = bytesOf(space, keyAt(args, 1))
+  const { length } = value
+  if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)
+  const start = Math.max(0, first < 0 ? length + first : first)
+  const end = Math.min(length - 1, Math.max(0, last < 0 ? length + last : last))
+  reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
+}
+
+const getAll: Run = (space, args, reply) => {
+  reply.array(args.count - 1)
+  for (let i = 1; i < args.count; i++) {
+    const value = space.item(keyAt(args, i))?.value ?? null
+    reply.bulkOrNull(value !== null && isRoot(value) ? null : value)
+  }
+}
+
+export const STRING_COMMANDS: readonly Command[] = [
+  { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
+  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: length },
+  { ...READ, name: 'mget', arity: -2, keys: ALL_KEYS, summary: 'Reads values at one moment.', run: getAll },
+  { ...RANGE, name: 'getrange', run: getRange },
+  { ...RANGE, name: 'substr', run: getRange },
+  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', run: set },
+  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', run: setAllIfAbsent },
+  setWithTime('setex', 1000),
+  setWithTime('psetex', 1),
+  {
+    ...FAST,
+    name: 'getset',
+    arity: 3,
+    summary: 'Sets a value and reads the one before.',
+    run: getAndSet,
+  },
+  {
+    ...TAKE,
+    name: 'getdel',
+    arity: 2,
+    summary: 'Reads a value and deletes it.',
+    run: getAndDelete,
+  },
+  { ...TAKE, name: 'getex', arity: -2, summary: 'Reads a value, sets its expiry.', run: getWithExpiry },
+  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', run: setAll },
+  {
+    ...WRITE,
+    name: 'msetnx',
+    arity: -3,
+    keys: PAIRS,
+    summary: 'Sets several values if none of them exists.',
+    run: setAllIfAbsent,
+  },
+  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', run: append },
+  { ...WRITE, name: 'setrange', arity: 4, summary: 'Overwrites a part of a value.', run: setRange },
+]

@@ -1,0 +1,164 @@
+import { asSeq } from '../../protocol/ids.ts'
+import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../protocol/limits.ts'
+import { ALL_KEYS, fullName, keysFrom, type Request, type Run } from '../command.ts'
+import { TimeBudget } from '../lua/time-budget.ts'
+import { refusalOf } from '../permissions.ts'
+import { PieceClock } from '../piece-clock.ts'
+import { ReplyError } from '../reply-error.ts'
+import type { ReplyWriter } from '../reply-writer.ts'
+import type { Args } from '../request-reader.ts'
+import type { Done, RedisSession, SessionCommand } from '../session.ts'
+import { LIMITS } from '../settings.ts'
+import { isTracked } from '../tracking.ts'
+
+const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
+const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
+
+/** Reads the version of each key at a replica; 0: the key is absent. Only `watch` sees this reply. */
+const readVersions: Run = (space, args, reply) =>
+  reply.simple(
+    keysFrom(args, 1)
+      .map((key) => space.item(key)?.version ?? 0)
+      .join(' '),
+  )
+
+function watch(session: RedisSession, args: Args): void {
+  const { multi } = session
+  if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
+  const keys = keysFrom(args, 1)
+  // EXEC has to compare all watched keys in one command.
+  const fresh = keys.filter((key) => !multi.watched.has(key))
+  if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
+    throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
+  const show = (done: Done, reply: ReplyWriter) => {
+    const begun = reply.length
+    done.show(0, reply)
+    const versions = reply.written
+      .toString('latin1', begun + 1)
+      .split(' ')
+      .map(Number)
+    for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
+    reply.rewind(begun)
+    reply.ok()
+  }
+  session.pipeline.addTransaction({
+    requests: [{ command: WATCH, args }],
+    watched: new Map(),
+    isTracked: false,
+    show,
+  })
+}
+
+function exec(session: RedisSession): void {
+  const { multi } = session
+  if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
+  const { calls, isSpoilt } = multi
+  const watched = new Map(multi.watched)
+  multi.clear()
+  if (isSpoilt) throw new ReplyError(EXEC_ABORT)
+  refuseWhatHasChanged(session, calls)
+  // SCRIPT LOAD runs after the commands on keys, but an EVALSHA among them may need its script.
+  for (const { command, args } of calls)
+    if (command.serve !== undefined) command.remember?.(args, session.door.host.scripts)
+  session.pipeline.addTransaction({
+    requests: calls.filter(({ command }) => command.serve === undefined),
+    watched,
+    isTracked: isTracked(session) || calls.some(mayBeginTracking),
+    show: (done, reply) => showAll(session, calls, done, reply),
+  })
+}
+
+const mayBeginTracking = ({ command, args }: Request): boolean =>
+  ['client|tracking', 'client|caching'].includes(fullName(command, args))
+
+/** Writes the reply of EXEC. Commands that concern the connection or the server are only carried out now. */
+function showAll(
+  session: RedisSession,
+  calls: readonly Request<SessionCommand>[],
+  done: Done,
+  reply: ReplyWriter,
+): void {
+  reply.array(calls.length)
+  const begun = reply.length
+  session.multi.loadTime = new TimeBudget(session.door.ports.scriptTimer)
+  const clock = new PieceClock(session.door.ports)
+  let shown = 0
+  for (const { command, args } of calls)
+    session.door.answer(reply, () => {
+      if (command.serve === undefined) done.show(shown++, reply)
+      else if (reply.length - begun > LIMITS.outputBytesMax)
+        throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
+      else if (clock.isOver) throw new ReplyError(TOO_LONG)
+      else command.serve(session, args, reply, false)
+    })
+  session.multi.loadTime = null
+  session.caching = null
+}
+
+/** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
+function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly Request[]): void {
+  for (const { command, args } of calls) {
+    const refusal = principal === null ? null : refusalOf(principal, command, args)
+    if (refusal !== null)
+      throw new ReplyError(
+        `NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: ${refusal.dryRun}`,
+      )
+  }
+}
+
+const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const
+const BASE = { group: 'transactions', flags: FLAGS } as const
+
+const WATCH: SessionCommand = {
+  ...BASE,
+  name: 'watch',
+  arity: -2,
+  keys: ALL_KEYS,
+  summary: 'EXEC does nothing if one of these keys changes before it.',
+  serve: watch,
+  run: readVersions,
+}
+
+export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
+  WATCH,
+  {
+    ...BASE,
+    name: 'unwatch',
+    arity: 1,
+    summary: 'Forgets what is watched.',
+    serve: ({ multi }, _, reply) => {
+      multi.unwatch()
+      reply.ok()
+    },
+  },
+  {
+    ...BASE,
+    name: 'multi',
+    arity: 1,
+    summary: 'Begins a transaction.',
+    serve: ({ multi }, _, reply) => {
+      if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
+      multi.isOpen = true
+      reply.ok()
+    },
+  },
+  {
+    ...BASE,
+    name: 'exec',
+    arity: 1,
+    flags: ['noscript', 'loading', 'stale'],
+    summary: 'Carries a transaction out.',
+    serve: exec,
+  },
+  {
+    ...BASE,
+    name: 'discard',
+    arity: 1,
+    summary: 'Forgets a transaction.',
+    serve: ({ multi }, _, reply) => {
+      if (!multi.isOpen) throw new ReplyError('ERR DISCARD without MULTI')
+      multi.clear()
+      reply.ok()
+    },
+  },
+]

@@ -1,0 +1,443 @@
+/**
+ * One connection. Its requests take effect one after the other, as in Redis. Commands on keys go through its
+ * pipeline. Any other command waits until those before it have been answered.
+ */
+
+import type { Principal } from '../protocol/access.ts'
+import { remoteText } from '../protocol/address.ts'
+import type { WorkQueue } from '../server/scheduler.ts'
+import type { HeldBytes } from '../transport/held-bytes.ts'
+import { tlsSpeakerIn } from '../transport/tls-mistakes.ts'
+import { ClientState } from './client-state.ts'
+import { type Command, keysOf } from './command.ts'
+import { areaOf } from './databases.ts'
+import { MultiState } from './multi-state.ts'
+import { Pipeline } from './pipeline.ts'
+import type { ClientSocket } from './ports.ts'
+import { commandOf } from './registry.ts'
+import { ReplyError, RequestError } from './reply-error.ts'
+import { ReplyWriter } from './reply-writer.ts'
+import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
+import type { Answer, DoorServices, RedisSession, Serve, SessionCommand } from './session.ts'
+import { refuseWhileSubscribed } from './session.ts'
+import { LIMITS } from './settings.ts'
+import type { Strangers } from './strangers.ts'
+
+const QUIT_GRACE_MS = 500
+const TOO_MANY_OF_USER = 'max number of clients of this user reached'
+
+/** The parts of a door that a connection needs, besides those that commands may use. */
+export interface ConnectionDoor extends DoorServices {
+  /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
+  readonly reply: ReplyWriter
+  readonly strangers: Strangers
+  /** Counts the replies that clients have not read yet. */
+  readonly unread: HeldBytes
+  /** Bytes that have arrived in all connections and wait to be handled. */
+  inputBytes: number
+  admit(connection: Connection, command: Command, args: Args): void
+  takePlace(connection: Connection, principal: Principal | null): boolean
+  onClosed(connection: Connection): void
+  onProtocolError(remote: string, reason: string): void
+}
+
+export class Connection extends ClientState implements RedisSession {
+  readonly id: number
+  readonly door: ConnectionDoor
+  readonly remote: string
+  readonly local: string
+  readonly follows: boolean
+  readonly openedMs: number
+  lastCommand = 'NULL'
+  lastActiveMs: number
+  readonly multi = new MultiState<SessionCommand>()
+  readonly pipeline: Pipeline
+  readonly queue: WorkQueue
+  readonly #socket: ClientSocket
+  #principal: Principal | null
+  readonly #reader = new RequestReader(LIMITS)
+  #task = false
+  #answer: Answer | null = null
+  /** The next request, while it waits for those before it. */
+  #held: Args | null = null
+  #broken: string | null = null
+  #ending = false
+  #closed = false
+  #working = false
+  #paused = false
+  /** Whether requests wait for the scheduler. */
+  #isQueued = false
+  #countedInput = 0
+  /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
+  #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
+
+  constructor(door: ConnectionDoor, socket: ClientSocket, { id, follows }: { id: number; follows: boolean }) {
+    super()
+    this.door = door
+    this.id = id
+    this.follows = follows
+    this.#socket = socket
+    this.openedMs = door.ports.timers.nowMs()
+    this.lastActiveMs = this.openedMs
+    this.queue = door.store.scheduler.queue(() => this.#work())
+    this.#principal = door.access.initial
+    this.pipeline = new Pipeline(this, this.#reader, () => {
+      if (!this.#working) this.queue.wake()
+    })
+    this.remote = remoteText(socket)
+    this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
+    socket.on('drain', () => this.queue.wake())
+    socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
+    socket.on('close', () => this.#onHangUp())
+    this.#expectLogin()
+  }
+
+  /** Limits the time for the login. A client that has logged in may be silent for days. */
+  #expectLogin(): void {
+    if (this.principal !== null) return
+    this.door.strangers.add(this, (reason) => {
+      if (this.principal === null) this.giveUp(reason)
+    })
+  }
+
+  /** The user who logged in, or whom the certificate names. That user may be created later. */
+  get principal(): Principal | null {
+    if (this.#principal !== null || this.#closed) return this.#principal
+    const known = this.door.access.identify?.(this.#socket) ?? null
+    if (known === null || this.door.takePlace(this, known)) this.#principal = known
+    else this.giveUp(TOO_MANY_OF_USER)
+    return this.#principal
+  }
+
+  /** @throws {ReplyError} the user has too many connections. */
+  set principal(principal: Principal | null) {
+    if (!this.door.takePlace(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (principal !== this.#principal) this.door.tracking.onRightsChanged(this)
+    this.#principal = principal
+    if (principal === null) this.#expectLogin()
+    else this.door.strangers.forget(this)
+  }
+
+  get inputBytes(): number {
+    return (
+      this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes + this.multi.watchedBytes
+    )
+  }
+
+  get closed(): boolean {
+    return this.#closed
+  }
+
+  get heldBytes(): number {
+    return this.#socket.writableLength
+  }
+
+  /** Closes the connection in a later turn, because the caller may be in the middle of its work. */
+  giveUp(reason: string): void {
+    this.door.ports.nextIteration(() => {
+      if (this.#closed) return
+      this.door.onProtocolError(this.remote, reason)
+      this.kill()
+    })
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#closed || this.#ending || this.#broken !== null) return
+    this.lastActiveMs = this.door.ports.timers.nowMs()
+    const mistake = this.lastCommand === 'NULL' ? tlsSpeakerIn(chunk) : null
+    if (mistake !== null) return this.giveUp(mistake)
+    this.door.statistics.inputBytes += chunk.length
+    this.#reader.push(chunk)
+    this.#isQueued = true
+    this.queue.run()
+    if (this.#isQueued) this.#balance()
+  }
+
+  /** A client may send a request and hang up at once. If that is a write, it still gets its turn. */
+  #onHangUp(): void {
+    this.queue.isAbandoned = true
+    if (!this.#isQueued) this.#onClose()
+  }
+
+  #onClose(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.queue.isAbandoned = true
+    this.door.strangers.forget(this)
+    this.pipeline.clear()
+    this.#held = null
+    this.multi.clear()
+    this.door.inputBytes -= this.#countedInput
+    this.#countedInput = 0
+    this.door.onClosed(this)
+  }
+
+  /** Handles requests and writes replies, as far as possible now. */
+  #work(): void {
+    if (this.#closed) return
+    this.#isQueued = false
+    const { reply } = this.door
+    this.#working = true
+    reply.protocol = this.protocol
+    try {
+      this.#loop(reply)
+    } catch (error) {
+      // The fault is in no command, so it is unknown which requests have been sent or answered.
+      reply.rewind(0)
+      this.kill()
+      this.door.host.errorFor(error)
+    } finally {
+      this.#working = false
+      this.#flush(reply)
+      if (this.queue.isAbandoned) this.#onClose()
+      this.#balance()
+    }
+  }
+
+  #loop(reply: ReplyWriter): void {
+    for (;;) {
+      if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
+      if (reply.length > LIMITS.flushBytes) this.#flush(reply)
+      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // until `drain`
+      if (this.queue.isOver) return this.#rest()
+      if (this.pipeline.hasMore) continue
+      const args = this.#held ?? this.#next()
+      if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
+      if (args === null) {
+        if (!this.pipeline.close()) return this.#endIfBroken(reply)
+      } else if (this.#take(args, reply)) {
+        this.#held = null
+      } else {
+        this.#held = args === this.#held ? args : args.keep()
+        if (!this.pipeline.close()) return
+      }
+    }
+  }
+
+  /** Lets others be served: a small packet can hold hours of work. */
+  #rest(): void {
+    this.#isQueued = true
+    this.queue.wake()
+  }
+
+  /** Leaves out one reply after CLIENT REPLY SKIP. @returns false if that reply is not known yet. */
+  #skip(reply: ReplyWriter): boolean {
+    if (this.#replies !== 'all-but-next') return true
+    this.pipeline.close()
+    if (this.pipeline.hasMore) return true
+    if (!this.#isIdle) return false
+    reply.rewind(0)
+    this.#replies = 'all'
+    return true
+  }
+
+  /**
+   * Earlier replies are still sent. CLIENT REPLY ON is answered itself. While replies are off, there is none
+   * to skip.
+   */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void {
+    if (mode === 'skip-next' && this.#replies === 'none') return
+    const { reply } = this.door
+    if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
+    else this.#flush(reply)
+    this.#replies = mode === 'skip-next' ? 'none-yet' : mode
+  }
+
+  get #isSilent(): boolean {
+    return this.#replies === 'none' || this.#replies === 'all-but-next'
+  }
+
+  #next(): Args | null {
+    if (this.#broken !== null) return null
+    this.#reader.isStrangers = this.principal === null
+    this.#reader.args.area = this.area
+    try {
+      return this.#reader.next() ? this.#reader.args : null
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      this.#broken = error.message
+      return null
+    }
+  }
+
+  #endIfBroken(reply: ReplyWriter): void {
+    if (this.#broken === null || !this.#isIdle) return
+    this.door.statistics.protocolErrors++
+    this.door.refuse(reply, `ERR Protocol error: ${this.#broken}`)
+    this.door.onProtocolError(this.remote, this.#broken)
+    this.end()
+  }
+
+  /** Whether no request is being carried out. */
+  get #isIdle(): boolean {
+    return this.pipeline.isEmpty && !this.#task
+  }
+
+  /** Writes the known replies, and asks the store. @returns false if the next request has to wait. */
+  #advance(reply: ReplyWriter): boolean {
+    if (this.#answer !== null) {
+      const answer = this.#answer
+      this.#answer = null
+      this.#task = false
+      reply.protocol = this.protocol
+      this.door.answer(reply, () => answer(reply))
+    }
+    return !this.#task && this.pipeline.advance(reply)
+  }
+
+  /** Carries out a request or sends it on its way. @returns false if it has to wait for those before it. */
+  #take(args: Args, reply: ReplyWriter): boolean {
+    let atOnce = false
+    try {
+      const command = commandOf(args)
+      this.door.admit(this, command, args)
+      atOnce = MultiState.isAtOnce(command)
+      refuseWhileSubscribed(this, command, args)
+      if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
+      const done =
+        command.serve === undefined
+          ? this.pipeline.add(command, args)
+          : this.#serve(command.name, command.serve, args, reply)
+      if (!done) return false
+      if (this.lastCommand !== command.name) this.lastCommand = command.name
+      return this.#taken(command.name === 'client')
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      const { message } = error
+      if (!this.#isIdle)
+        return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
+      if (isBrowsers(args)) {
+        this.door.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
+        this.kill()
+        return true
+      }
+      if (!atOnce) this.multi.spoil()
+      this.door.refuse(reply, message)
+      return this.#taken(false)
+    }
+  }
+
+  /** Counts a request. CLIENT CACHING holds for the next request other than CLIENT, or its transaction. */
+  #taken(isClient: boolean): true {
+    this.door.statistics.commands++
+    if (!isClient && !this.multi.isOpen) this.caching = null
+    return true
+  }
+
+  /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
+  #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
+    if (command.isQueued?.(this.door) === false)
+      throw new ReplyError('ERR Command not allowed inside a transaction')
+    const keys = keysOf(command, args)
+    if (keys.length > 0) this.door.routeFor(this, command, keys)
+    this.multi.queue({ command, args: args.keep() })
+    reply.simple('QUEUED')
+    return true
+  }
+
+  /** Carries out a command on the connection or the server, once those before it have been answered. */
+  #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
+    if (!this.#isIdle) return false
+    // Whoever wants no replies still hears messages, and that it is subscribed is one.
+    if (this.#isSilent && name.endsWith('subscribe')) {
+      this.say((message) => serve(this, args, message, false))
+      return true
+    }
+    const begun = reply.length
+    try {
+      const task = serve(this, args.keep(), reply, true)
+      if (task instanceof Promise) this.#start(task)
+    } catch (error) {
+      reply.rewind(begun)
+      throw this.door.host.errorFor(error)
+    }
+    return true
+  }
+
+  #start(task: Promise<Answer>): void {
+    this.#task = true
+    const end = (answer: Answer) => {
+      this.#answer = answer
+      this.queue.wake()
+    }
+    const fail = (error: unknown) => {
+      const { message } = this.door.host.errorFor(error)
+      end((reply) => this.door.refuse(reply, message))
+    }
+    task.then(end, fail).catch(this.door.onBug)
+  }
+
+  #flush(reply: ReplyWriter): void {
+    if (reply.length === 0) return
+    if (this.#isSilent) return reply.reset(false)
+    if (!this.#closed && !this.#socket.destroyed) {
+      this.door.statistics.outputBytes += reply.length
+      this.#socket.write(reply.written)
+    }
+    // The kernel nearly always takes the bytes at once. If not, the socket still needs this buffer.
+    reply.reset(this.#socket.writableLength > 0)
+    if (this.#socket.writableLength > 0) this.door.unread.look(this)
+  }
+
+  /** Stops reading from the socket while too many requests wait, and counts their bytes. */
+  #balance(): void {
+    if (this.#closed) return
+    const bytes = this.inputBytes
+    this.door.inputBytes += bytes - this.#countedInput
+    this.#countedInput = bytes
+    if (this.door.inputBytes > LIMITS.inputBytesMax && bytes > LIMITS.inputBytesMax / LIMITS.connectionsMax) {
+      this.door.onProtocolError(this.remote, 'too many bytes of requests wait in all connections together')
+      return this.kill()
+    }
+    const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
+    const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
+    const bytesMax = isUnread ? LIMITS.pipelineBytesMax : LIMITS.inputPauseBytes
+    const pause = this.#ending || (blocked && bytes > bytesMax)
+    if (pause === this.#paused) return
+    this.#paused = pause
+    this.#socket.setTimeout(pause && isUnread ? LIMITS.deadlockMs : 0)
+    if (pause) this.#socket.pause()
+    else this.#socket.resume()
+  }
+
+  say(write: (reply: ReplyWriter) => void): void {
+    if (this.#closed || this.#ending) return
+    // Keep the order: replies that were just written have not been sent yet.
+    if (this.#working && !this.#isSilent) return write(this.door.reply)
+    const reply = new ReplyWriter(256)
+    reply.protocol = this.protocol
+    write(reply)
+    this.#socket.write(reply.written)
+    if (this.#socket.writableLength > LIMITS.outputBytesMax) this.kill()
+    else if (this.#socket.writableLength > 0) this.door.unread.look(this)
+  }
+
+  reset(): void {
+    this.multi.clear()
+    this.name = ''
+    this.protocol = 2
+    if (this.#replies === 'none') this.setReplies('all')
+    this.readOnly = false
+    this.area = areaOf(0)
+    this.door.tracking.end(this)
+    this.principal = this.door.access.initial
+    this.door.channels.forget(this)
+  }
+
+  end(): void {
+    if (this.#ending) return
+    this.#ending = true
+    this.door.ports.nextIteration(() => {
+      // Discard what the client still sends, so that it cannot keep the connection open.
+      this.#socket.end()
+      this.#socket.resume()
+      this.door.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+    })
+  }
+
+  kill(): void {
+    this.#socket.destroy()
+    this.#onClose()
+  }
+}

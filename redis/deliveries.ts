@@ -1,0 +1,74 @@
+/** Messages that wait for their subscribers, because one of them can be more work than one piece may be. */
+import type { Scheduler, WorkQueue } from '../server/scheduler.ts'
+
+/** Memory of all waiting messages. Above it they are given up. */
+const WAITING_BYTES_MAX = 128 * 1024 * 1024
+/** Memory for a waiting message besides its bytes; an estimate. */
+const MESSAGE_BYTES = 400
+
+export interface Message {
+  readonly kind: 'channels' | 'shardChannels'
+  readonly channel: string
+  readonly payload: Uint8Array
+}
+
+/** Compares one pattern, or tells one subscriber, at each step. It returns the number of receivers. */
+export type Delivery = Generator<void, number>
+
+interface Waiting {
+  readonly message: Message
+  readonly onDelivered: ((count: number) => void) | undefined
+  delivery: Delivery | null
+}
+
+interface Subscribers {
+  deliver(message: Message): Delivery
+  /** These messages will not be delivered. */
+  onLost(messages: readonly Message[]): void
+}
+
+export class Deliveries {
+  readonly #queue: WorkQueue
+  readonly #subscribers: Subscribers
+  /** The waiting messages, the oldest first. */
+  readonly #waiting = new Set<Waiting>()
+  #bytes = 0
+
+  constructor(scheduler: Scheduler, subscribers: Subscribers) {
+    this.#queue = scheduler.queue(() => this.#work())
+    this.#subscribers = subscribers
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0
+  }
+
+  add(message: Message, onDelivered?: (count: number) => void): void {
+    this.#waiting.add({ message, onDelivered, delivery: null })
+    this.#bytes += bytesOf(message)
+    if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
+    // Only a publisher at this server can be held back, and only outside of transactions and scripts.
+    const lost = [...this.#waiting]
+    for (const waiting of lost) this.#end(waiting, 0)
+    this.#subscribers.onLost(lost.map(({ message }) => message))
+  }
+
+  #work(): void {
+    for (const waiting of this.#waiting) {
+      waiting.delivery ??= this.#subscribers.deliver(waiting.message)
+      for (let step = waiting.delivery.next(); ; step = waiting.delivery.next()) {
+        if (step.done) this.#end(waiting, step.value)
+        if (this.#queue.isOver) return this.#queue.wake()
+        if (step.done) break
+      }
+    }
+  }
+
+  #end(waiting: Waiting, count: number): void {
+    this.#waiting.delete(waiting)
+    this.#bytes -= bytesOf(waiting.message)
+    waiting.onDelivered?.(count)
+  }
+}
+
+const bytesOf = ({ channel, payload }: Message): number => MESSAGE_BYTES + channel.length + payload.length

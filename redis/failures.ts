@@ -1,0 +1,20 @@
+/** Turns failures of the store into errors that Redis clients know how to handle. */
+import type { Failure } from '../protocol/commands.ts'
+import { ERRORS } from '../protocol/errors.ts'
+import type { Key } from '../protocol/ids.ts'
+import { CROSS_SLOT, TOO_LONG } from './reply-error.ts'
+import type { Topology } from './topology.ts'
+
+/**
+ * Clients repeat a request after MOVED, CLUSTERDOWN or TRYAGAIN, so these are only sent if nothing has
+ * happened. A write with an unknown outcome is answered UNCERTAIN, which no client repeats by itself.
+ */
+export function failureText({ code, message }: Failure, key: Key | null, topology: Topology): string {
+  if (ERRORS[code].retry === 'after-refresh')
+    return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
+  if (code === 'OVERLOADED') return message.startsWith('OOM ') ? message : `TRYAGAIN ${message}`
+  if (code === 'CROSS_CHAIN') return CROSS_SLOT
+  if (code === 'TOO_LARGE') return /value would have/.test(message) ? TOO_LONG : `ERR ${message}`
+  if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`
+  return `ERR ${message}`
+}

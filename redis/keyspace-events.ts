@@ -1,0 +1,174 @@
+/**
+ * Keyspace events. While a client of this server listens, each committed change becomes `set`, `expire` (a
+ * value with a time to live was set), `del` or `expired`; a change of a hash becomes `hset`, `hdel`, `expire`
+ * or `persist`, and one of another collection accordingly. A server that leads chains only sends the events
+ * of those, so that a client that listens at all masters gets each event once.
+ *
+ * Redis has no message for a gap in the events. So a subscriber that may have missed one is disconnected.
+ */
+
+import type { FeedItem, ReadChange } from '../client/chain-feed.ts'
+import type { ChainConfig } from '../protocol/chain-config.ts'
+import { type CollectionType, isRoot } from '../protocol/collections.ts'
+import type { ChainId } from '../protocol/ids.ts'
+import { rangesHaveAll } from '../protocol/slots.ts'
+import { slotsOf } from './chain-access.ts'
+import type { ChangeListener } from './change-follower.ts'
+import { inDatabase } from './databases.ts'
+import { latin1 } from './numbers.ts'
+import type { DoorServices } from './session.ts'
+
+/**
+ * Subscribers are disconnected whenever the changes of a chain have not been confirmed for this long. An
+ * ordinary failover takes less.
+ */
+const SILENCE_MS = 6_000
+
+/** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
+const CLASSES = 'g$lshzxetdn'
+const ALL_CLASSES = 'g$lshzxetd'
+const CLASS_OF = {
+  set: '$',
+  expire: 'g',
+  persist: 'g',
+  del: 'g',
+  expired: 'x',
+  hset: 'h',
+  hdel: 'h',
+  sadd: 's',
+  srem: 's',
+  zadd: 'z',
+  zrem: 'z',
+  rpush: 'l',
+  lpop: 'l',
+} as const
+type Event = keyof typeof CLASS_OF
+
+/** The events for a new member of a collection, and for a deleted one. */
+const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> = {
+  hash: ['hset', 'hdel'],
+  set: ['sadd', 'srem'],
+  zset: ['zadd', 'zrem'],
+  list: ['rpush', 'lpop'],
+}
+
+function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly Event[] {
+  if (field !== null && type !== null && type !== 'string')
+    return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+  if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
+  if (isRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
+  return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
+}
+
+/** Puts classes into Redis's order. Null: one of the characters is no class. */
+export function eventClasses(text: string): string | null {
+  if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
+  const given = new Set(text.replace('A', ALL_CLASSES))
+  const isAll = [...ALL_CLASSES].every((name) => given.has(name))
+  const shown = (names: string) => [...names].filter((name) => given.has(name)).join('')
+  return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
+}
+
+type EventsDoor = Pick<DoorServices, 'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'>
+
+export class KeyspaceEvents implements ChangeListener {
+  /** The value of `notify-keyspace-events`. */
+  classes: string
+  readonly #door: EventsDoor
+  /** The chains that were reported at the last tick. */
+  #before: readonly ChainConfig[] = []
+  /** When the subscribers were last disconnected, or the first of them came. */
+  #sinceMs = 0
+  /** The last change of each chain. */
+  readonly #last = new Map<ChainId, ReadChange>()
+
+  constructor(door: EventsDoor) {
+    this.#door = door
+    this.classes = door.changes.isSupported ? 'AKE' : ''
+    door.channels.onEventsWanted = () => {
+      this.#before = this.#reported
+      this.#sinceMs = door.ports.timers.nowMs()
+      door.changes.begin()
+    }
+  }
+
+  get isListening(): boolean {
+    return this.#door.channels.eventsWanted
+  }
+
+  /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
+  get #reported(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#door
+    if (proxies) return store.chains.filter(({ removed }) => !removed)
+    const { routes, leadsAny } = topology
+    return routes
+      .filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny))
+      .map(({ config }) => config)
+  }
+
+  onChanges(items: readonly FeedItem[]): void {
+    if (!this.isListening) return
+    const reported = this.#door.proxies ? null : this.#checkReported()
+    for (const { chain, change } of items) {
+      const last = this.#last.get(chain)
+      this.#last.set(chain, change)
+      // However many fields a command sets, it is one event.
+      if (last !== undefined && isSameEvent(last, change)) continue
+      if (reported?.some((config) => config.chain === chain) ?? true) this.#tell(change)
+    }
+  }
+
+  onLost(chain: ChainId | null): void {
+    if (chain === null || this.#before.some((config) => config.chain === chain))
+      this.#disconnect('some of them were lost')
+  }
+
+  /** A proxy has promised the events of all slots; another server those of the chains that it reports. */
+  onBegun(added: ChainId | null): void {
+    if (this.#door.proxies || this.#reported.some(({ chain }) => chain === added))
+      this.#disconnect('it has subscribed before this server followed all its chains')
+  }
+
+  onTick(): void {
+    const { changes, ports } = this.#door
+    const reported = this.#checkReported()
+    if (ports.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (reported.length === 0) this.#disconnect('this server is in no chain')
+    else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
+  }
+
+  /** Returns the chains that are reported now. It disconnects the subscribers if slots have left them. */
+  #checkReported(): readonly ChainConfig[] {
+    const reported = this.#reported
+    if (!this.#door.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
+      this.#disconnect('another server reports some of them now')
+    this.#before = reported
+    return reported
+  }
+
+  #disconnect(reason: string): void {
+    const { changes, channels, ports } = this.#door
+    this.#sinceMs = ports.timers.nowMs()
+    // Where there are no events at all, a subscriber of `*` only wants what is published.
+    if (!changes.isSupported || !/[KE]/.test(this.classes)) return
+    for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
+  }
+
+  #tell(change: ReadChange): void {
+    const { channels, proxies } = this.#door
+    const { database, name } = proxies ? inDatabase(change.key) : { database: '0', name: change.key }
+    for (const event of eventsOf(change)) {
+      if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue
+      if (this.classes.includes('K'))
+        channels.tell('channels', `__keyspace@${database}__:${name}`, latin1(event))
+      if (this.classes.includes('E'))
+        channels.tell('channels', `__keyevent@${database}__:${event}`, latin1(name))
+    }
+  }
+}
+
+/** Whether both are changes of fields of the same hash, made by one entry in the same way. */
+function isSameEvent(one: ReadChange, other: ReadChange): boolean {
+  if (one.field === null || other.field === null || one.seq !== other.seq) return false
+  return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)
+}

@@ -1,0 +1,173 @@
+/**
+ * The keys that a connection finds at its port: all keys at a proxy, otherwise those in the slots of some
+ * chains. They are read by the client library's scan, which goes on across moves of slots.
+ */
+import { endOfPage, type Scanned, scanAll } from '../client/scan.ts'
+import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
+import type { ReadCommand, ReadResult } from '../protocol/commands.ts'
+import { ERRORS, StoreError } from '../protocol/errors.ts'
+import { asKey, type ChainId, type Key } from '../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../protocol/limits.ts'
+import {
+  ALL_SLOTS,
+  commonRanges,
+  rangesHave,
+  rangesHaveAll,
+  type SlotRange,
+  slotOf,
+} from '../protocol/slots.ts'
+import { ask, mapOf, slotsOf } from './chain-access.ts'
+import { endOfDatabase, inDatabase, isOfOthers, NUMBERED } from './databases.ts'
+import { failureText } from './failures.ts'
+import { readableWithin } from './permissions.ts'
+import { ReplyError, SLOT_DOWN } from './reply-error.ts'
+import { type DoorServices, isReplica, type RedisSession } from './session.ts'
+import type { Route } from './topology.ts'
+
+export interface KeyRange {
+  readonly slots: readonly SlotRange[]
+  /** The beginning of the keys. Default: none. */
+  readonly prefix?: string
+  /** Begins after this key. Default: with the first one. */
+  readonly after?: Key | null
+  /** About how many keys the caller is going to take. Default: all. */
+  readonly count?: number
+}
+
+export const PAGE_KEYS = 1000
+/** A command gives up if the chains refuse its map for this long. */
+export const MOVE_PATIENCE_MS = 10_000
+const PAGE_KEYS_MIN = 16
+const ALL = asKey('')
+
+/** The chains whose keys clients find at this port. */
+export function shownRoutes(session: Pick<RedisSession, 'door' | 'follows'>): readonly Route[] {
+  const { routes } = session.door.topology
+  if (session.door.proxies) return routes
+  return routes.filter(({ isHead, isReader }) => (isReplica(session) ? isReader && !isHead : isHead))
+}
+
+export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
+  session.door.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
+
+export const SLOTS_LEFT = 'ERR some slots have left this server during the scan; begin it again'
+
+/** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
+function chainsOf({ store, proxies }: DoorServices, slots: readonly SlotRange[]): ChainConfig[] {
+  const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
+  if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
+  if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
+    return owners
+  throw new ReplyError(SLOTS_LEFT)
+}
+
+const readPage = ({ store }: DoorServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
+  ask<ReadResult>(store, (done) => store.read(chain, command, done))
+
+/** Turns an error of the store into the reply to a read, which may be repeated. Other errors stay. */
+export function asReplyError({ topology }: DoorServices, error: unknown): unknown {
+  if (!(error instanceof StoreError)) return error
+  const { message } = error
+  const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
+  return new ReplyError(failureText({ type: 'failure', code, message }, null, topology))
+}
+
+/** Reads the keys of all databases in byte order, under their names in the store. */
+export async function* storedKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+  const { door, queue } = session
+  const { slots, after: from = null, count = PAGE_KEYS } = range
+  const prefix = asKey(range.prefix ?? '')
+  // Keys are spread evenly, so each chain is asked for a little more than its share.
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(door, slots).length))
+  const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
+  const scan = scanAll(
+    mapOf(door.store, () => chainsOf(door, slots).map(({ chain }) => chain)),
+    (chain, after, lastMove) => readPage(door, chain, { type: 'scan', prefix, after, limit, lastMove }),
+    { timers: door.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
+  )
+  try {
+    for await (const item of scan) {
+      if (queue.isOver) await queue.pause()
+      if (session.closed) return
+      if (slots === ALL_SLOTS || rangesHave(slots, slotOf(item.key))) yield item
+    }
+  } catch (error) {
+    throw asReplyError(door, error)
+  }
+}
+
+/**
+ * Reads the keys of the session's database in byte order. It only looks at keys that the user may read, so
+ * that neither cursors nor time tell how many others there are.
+ */
+export async function* databaseKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+  const skipsOthers = session.door.proxies && session.area === ''
+  let after = range.after ?? null
+  for (const prefix of readableWithin(session.principal, asKey(session.area + (range.prefix ?? '')))) {
+    if (after !== null && prefix < after && !after.startsWith(prefix)) continue
+    for (let other: Key | null = null; ; after = endOfDatabase(other)) {
+      other = null
+      for await (const item of storedKeys(session, { ...range, prefix, after })) {
+        if (skipsOthers && isOfOthers(item.key)) {
+          other = item.key
+          break
+        }
+        yield item
+      }
+      if (other === null) break
+    }
+  }
+}
+
+/** A page after this key is empty, so it does not wait for the head's verdict on expired keys. */
+const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
+
+/**
+ * Asks the chains for the number of their keys, which takes no scan. Null: a chain does not know it because
+ * of a move, or some keys are of other databases than 0.
+ */
+export async function totalOfChains(session: RedisSession): Promise<number | null> {
+  const { door } = session
+  const countIn = async (config: ChainConfig) => {
+    const pageOf = (prefix: Key, after: Key | null) => {
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveOf(config) } as const
+      return readPage(door, config.chain, command).catch((error: unknown) => {
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
+        throw asReplyError(door, error)
+      })
+    }
+    const [page, numbered] = await Promise.all([
+      pageOf(ALL, LAST_KEY),
+      door.proxies ? pageOf(NUMBERED, null) : null,
+    ])
+    const hasOthers = door.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
+    return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
+  }
+  return sumOf(await Promise.all(chainsOf(door, shownSlots(session)).map(countIn)))
+}
+
+/** Returns the number of keys by this server's replicas, without asking anybody; null: it is not known. */
+export function totalHere(session: RedisSession): number | null {
+  if (session.door.proxies) return null
+  return sumOf(shownRoutes(session).map(({ chain }) => session.door.store.keyCount(chain)))
+}
+
+const sumOf = (counts: readonly (number | null)[]): number | null =>
+  counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)
+
+/** Counts the keys of each database. Null: that takes a scan of more than `scannedMax` keys. */
+export async function countsByDatabase(
+  session: RedisSession,
+  scannedMax: number,
+): Promise<ReadonlyMap<string, number> | null> {
+  const total = await totalOfChains(session)
+  if (total !== null) return new Map([['0', total]])
+  const counts = new Map<string, number>()
+  let scanned = 0
+  for await (const { key } of storedKeys(session, { slots: shownSlots(session) })) {
+    if (++scanned > scannedMax) return null
+    const database = session.door.proxies ? inDatabase(key).database : '0'
+    counts.set(database, (counts.get(database) ?? 0) + 1)
+  }
+  return counts
+}

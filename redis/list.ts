@@ -1,0 +1,69 @@
+/**
+ * Lists as collections. Each item is a part under a number, and the numbers are consecutive. The root keeps
+ * the first one. So both ends grow by one part, and any index is found at once.
+ */
+import { MEMBERS, numberText } from '../protocol/collections.ts'
+import type { Collection } from './collection.ts'
+
+export type End = 'left' | 'right'
+
+/** The number of the first item of a new list, from which it can grow to both sides. */
+const MIDDLE = 2 ** 52
+const NO_ITEMS: readonly Uint8Array[] = []
+
+const idAt = (list: Collection, index: number): string => numberText(list.detail + index)
+
+/** Returns the item at an index from 0 on; null: there is none. */
+export const itemAt = (list: Collection, index: number): Uint8Array | null =>
+  index < 0 || index >= list.size ? null : list.part(MEMBERS.list, idAt(list, index))
+
+/** Replaces the item at an index, or the place next to an end. */
+export const setItem = (list: Collection, index: number, value: Uint8Array): void =>
+  list.putPart(MEMBERS.list, idAt(list, index), value)
+
+export function push(list: Collection, end: End, value: Uint8Array): void {
+  if (list.size === 0) list.detail = MIDDLE
+  if (end === 'left') list.detail--
+  list.size++
+  setItem(list, end === 'left' ? 0 : list.size - 1, value)
+}
+
+/** Takes the item at an end. @returns null: the list is empty. */
+export function take(list: Collection, end: End): Uint8Array | null {
+  const item = itemAt(list, end === 'left' ? 0 : list.size - 1)
+  if (item !== null) dropItems(list, end, 1)
+  return item
+}
+
+/** Deletes items at an end. */
+export function dropItems(list: Collection, end: End, count: number): void {
+  const from = end === 'left' ? 0 : list.size - count
+  for (let i = from; i < from + count; i++) list.deletePart(MEMBERS.list, idAt(list, i))
+  list.size -= count
+  if (end === 'left') list.detail += count
+}
+
+/** Reads the items from one index to another, which is not included. */
+export function itemsBetween(list: Collection, from: number, to: number): readonly Uint8Array[] {
+  if (from >= to) return NO_ITEMS
+  const items: Uint8Array[] = []
+  for (const { value } of list.parts(MEMBERS.list, idAt(list, from)))
+    if (items.push(value) >= to - from) break
+  return items
+}
+
+/**
+ * Replaces the items from one index to another, which is not included. It writes the items of the shorter
+ * side again, because the numbers have to stay consecutive.
+ */
+export function replaceItems(
+  list: Collection,
+  { from, to }: { readonly from: number; readonly to: number },
+  items: readonly Uint8Array[],
+): void {
+  const isLeft = to < list.size - from
+  const moved = isLeft ? itemsBetween(list, 0, from) : itemsBetween(list, to, list.size)
+  dropItems(list, isLeft ? 'left' : 'right', isLeft ? to : list.size - from)
+  if (isLeft) for (const item of [...moved, ...items].reverse()) push(list, 'left', item)
+  else for (const item of [...items, ...moved]) push(list, 'right', item)
+}

@@ -1,0 +1,86 @@
+/** The replicas of this server, as a store for the Redis door. */
+import { isHead } from '../chain/state.ts'
+import { newestOf } from '../chain/write-path.ts'
+import type { ChainConfig } from '../protocol/chain-config.ts'
+import type {
+  ChangesCommand,
+  ChangesResult,
+  Failure,
+  ReadCommand,
+  WriteCommand,
+} from '../protocol/commands.ts'
+import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import type { ClusterView } from '../server/cluster-view.ts'
+import type { DataServer } from '../server/data-server.ts'
+import type { Scheduler } from '../server/scheduler.ts'
+import { inStore } from './faults.ts'
+import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
+import { LocalLane } from './write-lane.ts'
+
+export class LocalStore implements RedisStore {
+  readonly #server: DataServer
+
+  constructor(server: DataServer) {
+    this.#server = server
+  }
+
+  get id(): ServerId {
+    return this.#server.id
+  }
+
+  get view(): ClusterView {
+    return this.#server.view
+  }
+
+  get scheduler(): Scheduler {
+    return this.#server.scheduler
+  }
+
+  get chains(): readonly ChainConfig[] {
+    return this.view.map.chains
+  }
+
+  startTurn(): void {
+    inStore(() => this.#server.tellTime())
+  }
+
+  read(chain: ChainId, command: ReadCommand, done: ReadDone): void {
+    inStore(() => this.#server.local.read(chain, command, done))
+  }
+
+  /** @returns whether the write has its position in the log. */
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): boolean {
+    return inStore(() => this.#server.local.write(chain, command, done))
+  }
+
+  openLane(): WriteLane {
+    return new LocalLane(this)
+  }
+
+  sizeAtHead(chain: ChainId, key: Key): number | null {
+    const replica = this.#server.replica(chain)
+    if (replica === null || this.view.isBetweenMaps) return null
+    if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
+    return inStore(() => newestOf(replica, key))?.value.length ?? -1
+  }
+
+  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
+    inStore(() => this.#server.local.changes(chain, command, done))
+  }
+
+  tellOthers(body: Uint8Array): void {
+    this.#server.doors.tell(body)
+  }
+
+  set onTold(onTold: (body: Uint8Array) => void) {
+    this.#server.doors.onTold = onTold
+  }
+
+  keyCount(chain: ChainId): number | null {
+    return this.#server.keyCount(chain)
+  }
+
+  committed(chain: ChainId): number {
+    return this.#server.hosted(chain)?.store.meta.applied.seq ?? 0
+  }
+}

@@ -1,0 +1,260 @@
+/**
+ * One Lua with its memory. An exception of JavaScript ends a script that has used up its time. No `pcall` of
+ * Lua can catch it, and afterwards this Lua is unusable.
+ */
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { ScriptStopped, type TimeBudget } from './time-budget.ts'
+import { addFunctions, instantiate, type LuaApi, type LuaFunction, type LuaInstance } from './web-assembly.ts'
+
+/** Positions on the stack that name something else. */
+export const REGISTRY = -10_000
+export const GLOBALS = -10_002
+export const upvalue = (index: number) => GLOBALS - index
+
+export const TYPE = {
+  none: -1,
+  nil: 0,
+  boolean: 1,
+  light: 2,
+  number: 3,
+  string: 4,
+  table: 5,
+  function: 6,
+} as const
+/** Option of `lua_pcall` and of results: as many as there are. */
+export const ALL_RESULTS = -1
+
+/**
+ * Longest string that JavaScript takes from a script or makes for it. Nothing interrupts a built-in function
+ * of JavaScript, so the size of its input has a bound.
+ */
+const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
+/** Longest error or status; the rest is cut off. */
+const LINE_BYTES_MAX = 64 * 1024
+
+/** The first byte of compiled code. */
+const COMPILED = '\x1b'
+
+const FIRST_SCRATCH_BYTES = 64 * 1024
+const SHORT_BYTES = 64
+
+export class Machine {
+  readonly api: LuaApi
+  /** The main thread. Coroutines are threads, too, so functions get the one that calls them. */
+  readonly main: number
+  /** The whole memory. It is another buffer after the memory has grown. */
+  buffer: Buffer
+  /** Number of scripts so far. What a script has chosen for itself is forgotten when this changes. */
+  scripts = 0
+  /** The time that the present script has left; null while this Lua is set up. */
+  budget: TimeBudget | null = null
+  readonly #instance: LuaInstance
+  #words: Uint32Array
+  #scratch: number
+  #scratchBytes = FIRST_SCRATCH_BYTES
+  /** Where Lua writes the length of a string. */
+  readonly #lengthAt: number
+  readonly #names = new Map<string, number>()
+
+  constructor(memoryBytesMax: number) {
+    this.#instance = instantiate({
+      memoryBytesMax,
+      hasGrown: () => this.#view(),
+      checkTime: () => this.checkTime(),
+    })
+    const { api, memory } = this.#instance
+    this.api = api
+    this.buffer = Buffer.from(memory.buffer)
+    this.#words = new Uint32Array(memory.buffer)
+    this.main = api.luaL_newstate()
+    // The default would print to a file.
+    api.lua_atpanic(this.main, 0)
+    this.#scratch = api.malloc(FIRST_SCRATCH_BYTES)
+    this.#lengthAt = api.malloc(4)
+  }
+
+  get memoryBytes(): number {
+    return this.buffer.length
+  }
+
+  #view(): void {
+    const { buffer } = this.#instance.memory
+    this.buffer = Buffer.from(buffer)
+    this.#words = new Uint32Array(buffer)
+  }
+
+  /** Prepares the next script. */
+  begin(budget: TimeBudget): void {
+    this.scripts++
+    this.budget = budget
+    budget.check()
+  }
+
+  /** @throws {ScriptStopped} the script has no time left. */
+  checkTime(): void {
+    this.budget?.check()
+  }
+
+  /** Is called before JavaScript works on a string. @throws {ScriptStopped} the string is too long. */
+  checkSize(bytes: number): void {
+    if (bytes <= SHORT_BYTES) return
+    if (bytes > TEXT_BYTES_MAX)
+      throw new ScriptStopped(
+        `ERR the script needs a string of more than ${TEXT_BYTES_MAX} bytes; no key was changed`,
+      )
+    this.checkTime()
+  }
+
+  /** Makes functions callable from Lua. @returns the address of the first; the others follow. */
+  addFunctions(functions: readonly LuaFunction[]): number {
+    return addFunctions(this.#instance.table, functions)
+  }
+
+  /** Finds the function of C at this position of the stack. */
+  functionAt(thread: number, index: number): LuaFunction {
+    return this.#instance.table.get(this.api.lua_tocfunction(thread, index))
+  }
+
+  /** Returns the address of a text that ends in a zero byte and stays there. Use it for constants only. */
+  name(text: string): number {
+    let at = this.#names.get(text)
+    if (at === undefined) {
+      at = this.api.malloc(text.length + 1)
+      this.buffer.write(`${text}\0`, at, 'latin1')
+      this.#names.set(text, at)
+    }
+    return at
+  }
+
+  /** Makes room for bytes that are handed to Lua at once. */
+  #room(bytes: number): number {
+    if (bytes > this.#scratchBytes) {
+      this.api.free(this.#scratch)
+      this.#scratch = this.api.malloc(bytes)
+      this.#scratchBytes = this.#scratch === 0 ? 0 : bytes
+      if (this.#scratch === 0) throw new ScriptStopped('ERR not enough memory for the script')
+    }
+    return this.#scratch
+  }
+
+  /** Pushes a string; each character stands for one byte. */
+  pushText(thread: number, text: string): void {
+    const { length } = text
+    this.checkSize(length)
+    const at = this.#room(length)
+    const { buffer } = this
+    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
+    else buffer.write(text, at, 'latin1')
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /** Pushes a text so many times over, as one string. */
+  pushRepeated(thread: number, text: string, count: number): void {
+    const length = text.length * count
+    this.checkSize(length)
+    const at = this.#room(length)
+    if (length > 0) this.buffer.fill(text, at, at + length, 'latin1')
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /**
+   * Compiles a text and pushes its function, or an error. Compiled code is refused, because Lua does not
+   * check it.
+   *
+   * @param name - begins with `@`, or with `=` if errors shall show it as it is.
+   * @returns 0 for success.
+   */
+  compile(thread: number, source: string, name: string): number {
+    // Behind a space, compiled code is text, and no Lua.
+    const text = source.startsWith(COMPILED) ? ` ${source}` : source
+    const at = this.#room(text.length + name.length + 1)
+    this.buffer.write(`${text}${name}\0`, at, 'latin1')
+    return this.api.luaL_loadbuffer(thread, at, text.length, at + text.length)
+  }
+
+  pushBytes(thread: number, bytes: Uint8Array, start: number, end: number): void {
+    const length = end - start
+    const at = this.#room(length)
+    const { buffer } = this
+    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = bytes[start + i] as number
+    else buffer.set(bytes.subarray(start, end), at)
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /**
+   * Finds a string on the stack, or turns a number there into one. The string stays where it is for as long
+   * as Lua can reach it. @returns its address; 0 if there is neither.
+   */
+  string(thread: number, index: number): number {
+    return this.api.lua_tolstring(thread, index, this.#lengthAt)
+  }
+
+  /** Finds an argument that is a string, and returns its address. Any other is an error of the script. */
+  argument(thread: number, index: number): number {
+    return this.api.luaL_checklstring(thread, index, this.#lengthAt)
+  }
+
+  /** Length of the string that `string` or `argument` has found last. */
+  get stringLength(): number {
+    return this.#words[this.#lengthAt >>> 2] as number
+  }
+
+  /** Reads a string as text with one character for each byte. */
+  text(thread: number, index: number): string {
+    const at = this.string(thread, index)
+    return at === 0 ? '' : this.#read(at, this.stringLength)
+  }
+
+  argumentText(thread: number, index: number): string {
+    const at = this.argument(thread, index)
+    return this.#read(at, this.stringLength)
+  }
+
+  /** Reads a string that becomes an error or a status. */
+  line(thread: number, index: number): string {
+    const at = this.string(thread, index)
+    return at === 0 ? '' : this.#read(at, Math.min(this.stringLength, LINE_BYTES_MAX))
+  }
+
+  #read(at: number, length: number): string {
+    this.checkSize(length)
+    return this.buffer.toString('latin1', at, at + length)
+  }
+
+  /** Reads a text in the memory up to its zero byte. */
+  textAt(at: number): string {
+    return this.#read(at, Math.min(this.buffer.indexOf(0, at) - at, LINE_BYTES_MAX))
+  }
+
+  /** Returns Lua's name for the type of a value on the stack. */
+  typeName(thread: number, index: number): string {
+    return this.textAt(this.api.lua_typename(thread, this.api.lua_type(thread, index)))
+  }
+
+  /** Reads a 32-bit integer in the memory. */
+  integerAt(at: number): number {
+    return this.buffer.readInt32LE(at)
+  }
+
+  /** Raises an error of Lua, which begins with the place in the script. */
+  fail(thread: number, message: string): never {
+    this.api.luaL_where(thread, 1)
+    this.pushText(thread, message)
+    this.api.lua_concat(thread, 2)
+    return this.raise(thread)
+  }
+
+  /** Raises the error on top of the stack. */
+  raise(thread: number): never {
+    this.api.lua_error(thread)
+    throw new Error('lua_error has returned')
+  }
+
+  /** Refuses an argument of a function, in the words of Lua's own library. */
+  refuse(thread: number, argument: number, message: string): never {
+    const at = this.#room(message.length + 1)
+    this.buffer.write(`${message}\0`, at, 'latin1')
+    this.api.luaL_argerror(thread, argument, at)
+    throw new Error('luaL_argerror has returned')
+  }
+}

@@ -1,0 +1,71 @@
+/** The commands that a connection has queued since MULTI, and the keys that it watches. */
+import type { Key, Seq } from '../protocol/ids.ts'
+import { countedKeyBytes } from '../protocol/limits.ts'
+import type { Command, Request } from './command.ts'
+import type { TimeBudget } from './lua/time-budget.ts'
+import { ReplyError } from './reply-error.ts'
+import { LIMITS } from './settings.ts'
+
+/** Memory for a queued command besides its arguments; an estimate. */
+const CALL_BYTES = 256
+
+/** Commands that are carried out at once even after MULTI. */
+const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
+
+export class MultiState<Known extends Command> {
+  isOpen = false
+  /** The time that all SCRIPT LOAD of the present EXEC share; null outside of EXEC. */
+  loadTime: TimeBudget | null = null
+  /** Whether a command could not be queued. EXEC will then refuse. */
+  isSpoilt = false
+  calls: Request<Known>[] = []
+  bytes = 0
+  #argumentCount = 0
+  readonly watched = new Map<Key, Seq | null>()
+  watchedBytes = 0
+
+  static isAtOnce(command: Command): boolean {
+    return AT_ONCE.has(command.name)
+  }
+
+  spoil(): void {
+    if (this.isOpen) this.isSpoilt = true
+  }
+
+  /** Queues a command. @throws {ReplyError} the transaction would be too long. */
+  queue(call: Request<Known>): void {
+    const bytes = this.bytes + CALL_BYTES + call.args.byteLength
+    if (bytes > LIMITS.queuedBytesMax)
+      throw new ReplyError(`ERR a transaction has at most ${LIMITS.queuedBytesMax} bytes`)
+    const argumentCount = this.#argumentCount + call.args.count
+    if (this.calls.length >= LIMITS.queuedMax || argumentCount > LIMITS.argumentsMax)
+      throw new ReplyError(
+        `ERR a transaction has at most ${LIMITS.queuedMax} commands with ${LIMITS.argumentsMax} arguments together`,
+      )
+    this.bytes = bytes
+    this.#argumentCount = argumentCount
+    this.calls.push(call)
+  }
+
+  /** A key that is watched already keeps its first version. */
+  watch(key: Key, version: Seq | null): void {
+    if (this.watched.has(key)) return
+    this.watched.set(key, version)
+    this.watchedBytes += countedKeyBytes([key])
+  }
+
+  unwatch(): void {
+    this.watched.clear()
+    this.watchedBytes = 0
+  }
+
+  /** Ends the transaction, and forgets the watched keys. */
+  clear(): void {
+    this.isOpen = false
+    this.isSpoilt = false
+    this.calls = []
+    this.bytes = 0
+    this.#argumentCount = 0
+    this.unwatch()
+  }
+}

@@ -1,0 +1,173 @@
+/** Numbers as Redis reads and writes them. */
+
+import { MILLIS_MAX } from '../protocol/limits.ts'
+import { NOT_FLOAT, NOT_INTEGER, ReplyError } from './reply-error.ts'
+import type { Args } from './request-reader.ts'
+
+const INTEGER = /^(0|-?[1-9]\d{0,18})$/
+const INT64_MIN = -(2n ** 63n)
+const INT64_MAX = 2n ** 63n - 1n
+
+/** Reads a 64-bit integer as Redis would print it. Null: the text is no such integer. */
+export function toInt64(text: string): bigint | null {
+  if (!INTEGER.test(text)) return null
+  const number = BigInt(text)
+  return isInt64(number) ? number : null
+}
+
+export const isInt64 = (number: bigint) => number >= INT64_MIN && number <= INT64_MAX
+
+/** Reads an argument that is a 64-bit integer. @throws {ReplyError} it is none. */
+export function int64(args: Args, index: number): bigint {
+  const number = toInt64(args.text(index))
+  if (number === null) throw new ReplyError(NOT_INTEGER)
+  return number
+}
+
+/**
+ * Turns a time of expiry into one that the store knows: later times become the last one of the store.
+ *
+ * @throws {ReplyError} the time has more than 64 bits.
+ */
+export function expiryTime(atWallMs: bigint, command: string): number {
+  if (!isInt64(atWallMs)) throw new ReplyError(`ERR invalid expire time in '${command}' command`)
+  return Math.min(Number(atWallMs), MILLIS_MAX)
+}
+
+const SHORT_INTEGER = /^(0|-?[1-9]\d{0,14})$/
+
+/** A 64-bit integer as a number. Beyond 2^53 it is not exact, which is good enough for comparisons. */
+export function integer(args: Args, index: number): number {
+  const text = args.text(index)
+  return SHORT_INTEGER.test(text) ? Number(text) : Number(int64(args, index))
+}
+
+/** Each digit has only one place in this pattern. Otherwise a long text would take quadratic time. */
+const FLOAT = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?|0[xX][0-9a-fA-F]+)$/i
+
+/** NaN if the text is no number. */
+export function toFloat(text: string): number {
+  if (!FLOAT.test(text)) return Number.NaN
+  const infinite = /^([+-]?)inf/i.exec(text)
+  if (infinite !== null) return infinite[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
+  return Number(text)
+}
+
+/** Reads a score or a weight. NaN: the text is no number, or one too great or too small for 64 bits. */
+export function toScore(text: string): number {
+  const number = toFloat(text)
+  if (number === 0) return /^[^e]*[1-9]/i.test(text) ? Number.NaN : number
+  return Number.isFinite(number) || /inf/i.test(text) ? number : Number.NaN
+}
+
+/** Adds to a stored integer; null counts as 0. @throws {ReplyError} it is none, or the sum overflows. */
+export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NOT_INTEGER): bigint {
+  const number = stored === null ? 0n : toInt64(textOf(stored))
+  if (number === null) throw new ReplyError(refusal)
+  if (!isInt64(number + by)) throw new ReplyError('ERR increment or decrement would overflow')
+  return number + by
+}
+
+/** Adds to a stored number; null counts as 0. @throws {ReplyError} one is no number, or the sum is none. */
+export function addToDecimal(stored: Uint8Array | null, by: string, refusal = NOT_FLOAT): string {
+  const value = stored === null ? '0' : textOf(stored)
+  if (Number.isNaN(toFloat(value)) || Number.isNaN(toFloat(by))) throw new ReplyError(refusal)
+  const sum = addDecimals(value, by)
+  if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
+  return sum
+}
+
+/**
+ * Adds decimal numbers exactly, so that 0.1 + 0.2 is 0.3, as in Redis, which calculates with 80 bits. Numbers
+ * with very many digits are added as doubles. Null: the sum is infinite or no number.
+ */
+export function addDecimals(a: string, b: string): string | null {
+  const [left, right] = [exact(a), exact(b)]
+  if (left === null || right === null) {
+    const sum = toFloat(a) + toFloat(b)
+    return Number.isFinite(sum) ? plain(sum) : null
+  }
+  const digits = Math.max(left.decimals, right.decimals)
+  const sum =
+    left.units * 10n ** BigInt(digits - left.decimals) + right.units * 10n ** BigInt(digits - right.decimals)
+  return trimmed(sum, digits)
+}
+
+/** Redis prints at most this many digits behind the point. */
+const DECIMALS_MAX = 17
+
+function exact(text: string): { units: bigint; decimals: number } | null {
+  const match = /^([+-]?)(\d{0,20})\.?(\d{0,17})(?:e([+-]?\d\d?))?$/i.exec(text)
+  const [, sign, whole = '', rest = '', exponent = '0'] = match ?? []
+  const decimals = rest.length - Number(exponent)
+  if (match === null || whole + rest === '' || decimals > DECIMALS_MAX) return null
+  const units = BigInt(whole + rest) * 10n ** BigInt(Math.max(0, -decimals))
+  return { units: sign === '-' ? -units : units, decimals: Math.max(0, decimals) }
+}
+
+function trimmed(units: bigint, decimals: number): string {
+  const digits = (units < 0n ? -units : units).toString().padStart(decimals + 1, '0')
+  const whole = digits.slice(0, digits.length - decimals)
+  const rest = digits.slice(digits.length - decimals).replace(/0+$/, '')
+  return `${units < 0n ? '-' : ''}${whole}${rest === '' ? '' : `.${rest}`}`
+}
+
+/** Prints a number without an exponent. */
+function plain(number: number): string {
+  const text = String(number)
+  if (!/e/.test(text)) return text
+  if (Math.abs(number) >= 1e21) return BigInt(number).toString()
+  return number.toFixed(17).replace(/\.?0*$/, '')
+}
+
+/** The bytes of a text in which each character stands for one. */
+export function latin1(text: string): Uint8Array {
+  const bytes = new Uint8Array(text.length)
+  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i)
+  return bytes
+}
+
+export const textOf = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1', 0, bytes.length)
+
+/** Prints a number as `%.17g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
+export function printNumber(number: number, precision = 17): string {
+  if (Number.isInteger(number) && Math.abs(number) < 1e14 && Math.abs(number) < 10 ** precision)
+    return Object.is(number, -0) ? '-0' : String(number)
+  // A processor makes NaN with the sign bit, and C prints that.
+  if (Number.isNaN(number)) return '-nan'
+  if (!Number.isFinite(number)) return number < 0 ? '-inf' : 'inf'
+  const { digits, exponent } = rounded(Math.abs(number), precision)
+  const significant = digits.replace(/0+$/, '')
+  const sign = number < 0 ? '-' : ''
+  if (exponent < -4 || exponent >= precision) {
+    const rest = significant.length > 1 ? `.${significant.slice(1)}` : ''
+    return `${sign}${significant[0]}${rest}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`
+  }
+  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${significant}`
+  const whole = digits.slice(0, exponent + 1)
+  const rest = significant.slice(exponent + 1)
+  return `${sign}${whole}${rest === '' ? '' : `.${rest}`}`
+}
+
+/** More digits than this are needed only for numbers that are no tie. */
+const EXACT_DIGITS = 60
+
+/** Rounds to so many digits. C rounds a tie to the even digit, and JavaScript rounds it up. */
+function rounded(number: number, precision: number): { digits: string; exponent: number } {
+  const [up = '', power = '0'] = number.toExponential(precision - 1).split('e')
+  const exact = number.toExponential(EXACT_DIGITS).replace('.', '')
+  const kept = exact.slice(0, precision)
+  const isTie = /^50*$/.test(exact.slice(precision, EXACT_DIGITS + 1))
+  const isEven = Number(kept.at(-1)) % 2 === 0
+  if (isTie && isEven) return { digits: kept, exponent: Number(exact.split('e')[1]) }
+  return { digits: up.replace('.', ''), exponent: Number(power) }
+}
+
+/** Mixes the bits of a number, so that similar ones lead to different ones. @returns 0 to 2^32 - 1. */
+export function mixed(number: number): number {
+  let bits = number
+  bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)
+  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)
+  return (bits ^ (bits >>> 16)) >>> 0
+}

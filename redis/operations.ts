@@ -1,0 +1,142 @@
+/**
+ * Turns requests into one command of the store, and its result into replies. Requests become a program, which
+ * a replica runs. Only the most frequent ones have a shortcut: GET becomes the store's `get`, and SET its
+ * `put`. The pipeline above cannot tell a shortcut from a program.
+ */
+import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
+import { asMillis, type Key, NO_SEQ, type Seq } from '../protocol/ids.ts'
+import { answerBytesOf, decodeAnswer, effectsIn, type Watched } from '../protocol/programs.ts'
+import type { Command, Request } from './command.ts'
+import { readSetOptions } from './commands/set-options.ts'
+import { showValue } from './commands/strings.ts'
+import { Program, runProgram } from './program.ts'
+import { ProgramStopped } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+import { Args } from './request-reader.ts'
+import type { Done, RedisSession } from './session.ts'
+import { plain } from './space.ts'
+
+/** A request whose keys are known. */
+export interface KeyedRequest extends Request {
+  readonly keys: readonly Key[]
+}
+
+/** Requests that are carried out in one piece. */
+export interface Work {
+  readonly requests: readonly KeyedRequest[]
+  /** The keys of all requests, and those that are watched. */
+  readonly keys: readonly Key[]
+  /** Null: this is no transaction. */
+  readonly watched: Watched | null
+  /** Whether the client may keep what the requests read. */
+  readonly isTracked: boolean
+}
+
+export type Outcome =
+  | Done
+  /** A watched key had changed, so nothing was done. */
+  | { readonly type: 'changed' }
+  /** The program as a whole was refused with this error. */
+  | { readonly type: 'refused'; readonly reason: string }
+  | Failure
+
+const NONE = [] as const
+const NO_ARGUMENTS = new Args()
+
+/** Keeps a read until it is sent. The key of a GET says all, so its arguments are not copied. */
+export const keptRead = (command: Command, args: Args, keys: readonly Key[]): KeyedRequest => ({
+  command,
+  args: command.name === 'get' ? NO_ARGUMENTS : args.keep(),
+  keys,
+})
+
+export function readOf(work: Work, session: RedisSession): ReadCommand {
+  const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
+  return onlyGets
+    ? { type: 'get', keys: work.keys }
+    : programOf(work, work.requests.map(withArguments), session)
+}
+
+const withArguments = (request: KeyedRequest): Request =>
+  request.args === NO_ARGUMENTS
+    ? { command: request.command, args: Args.of(['get', ...request.keys]) }
+    : request
+
+/** The result holds no part of the reader's buffer. @throws {ReplyError} SET has wrong options. */
+export function writeOf(work: Work, session: RedisSession): WriteCommand {
+  if (work.watched !== null) return programOf(work, work.requests, session)
+  const { command, args, keys } = work.requests[0] as KeyedRequest
+  const options = command.name === 'set' ? readSetOptions(args, 3, session.door.wallMs()) : null
+  if (options?.get === false) {
+    const { expiry, condition } = options
+    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
+  }
+  return programOf(work, [{ command, args: args.keep() }], session)
+}
+
+function programOf({ keys, watched, isTracked }: Work, requests: readonly Request[], session: RedisSession) {
+  const reportsKeys = isTracked || session.tracking?.noLoop === true
+  return new Program(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
+}
+
+/**
+ * Runs requests that declare no key, such as a script that only calculates.
+ *
+ * @returns the first key that a script wants to use, if there is one. Then the run was stopped, and has to be
+ * repeated at the chain of that key.
+ */
+export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
+  const { door } = session
+  const wanted: Key[] = []
+  const use = (key: Key) => {
+    wanted.push(key)
+    throw new ProgramStopped('ERR the script needs a key')
+  }
+  const undeclared = { isOnlyChain: door.topology.isOneChain, use }
+  const state = {
+    newest: () => null,
+    newestFrom: () => [],
+    seq: NO_SEQ,
+    wallMs: asMillis(door.wallMs()),
+    undeclared,
+  }
+  const { reply } = runProgram(programOf(work, work.requests, session), state, door.host)
+  return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
+}
+
+export function outcomeOf(
+  command: ReadCommand | WriteCommand,
+  result: ReadResult | WriteResult | Failure,
+): Outcome {
+  if (result.type === 'failure') return result
+  if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
+  const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  if (result.type === 'unmatched')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
+  if (command.type === 'put')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+  if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
+  const show = (index: number, reply: ReplyWriter) => showValue(plain(result.values[index] ?? null), reply)
+  return {
+    type: 'done',
+    count: command.keys.length,
+    at,
+    messages: NONE,
+    read: command.keys,
+    changed: NONE,
+    show,
+  }
+}
+
+const showNull = (_: number, reply: ReplyWriter): void => reply.null()
+const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
+
+function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
+  const answer = decodeAnswer(bytes)
+  if (answer.type === 'changed') return answer
+  if (answer.type === 'refused')
+    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
+  const { messages, read, changed } = effectsIn(bytes)
+  const show = (index: number, reply: ReplyWriter) => reply.relay(answer.replies[index])
+  return { type: 'done', count: answer.replies.length, at, messages, read, changed, show }
+}

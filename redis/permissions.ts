@@ -1,0 +1,143 @@
+/** Permissions at this door: roles over prefixes of keys, with the error messages of Redis's access lists. */
+import { isAdmin, mayOver, type Principal, type Role } from '../protocol/access.ts'
+import { asKey, type Key } from '../protocol/ids.ts'
+import { type ClientState, KINDS, type Kind } from './client-state.ts'
+import { type Command, fullName, keysOf } from './command.ts'
+import { areaOf, DATABASES } from './databases.ts'
+import { prefixOf } from './glob.ts'
+import type { Args } from './request-reader.ts'
+
+/** The reason why a command is not allowed. */
+interface Refusal {
+  /** The error for the client. */
+  readonly text: string
+  /** The reply of ACL DRYRUN. */
+  readonly dryRun: string
+}
+
+const EVERYTHING = asKey('')
+/** The beginning of the channels for the events of one key, by the number of its database. */
+const KEYSPACES = Array.from({ length: DATABASES }, (_, database) => `__keyspace@${database}__:`)
+/** The channel where client-side caching in RESP2 tells of changed keys. */
+export const INVALIDATIONS = '__redis__:invalidate'
+/** The prefix of all channels of keyspace events. */
+const EVENTS = '__key'
+
+/** Commands that show other users or change the server. */
+const FOR_ADMINS = new Set([
+  'acl|deluser',
+  'acl|dryrun',
+  'acl|getuser',
+  'acl|list',
+  'acl|load',
+  'acl|log',
+  'acl|save',
+  'acl|setuser',
+  'acl|users',
+  'client|kill',
+  'client|list',
+  'client|unblock',
+  'client|unpause',
+  'config|resetstat',
+  'config|rewrite',
+  'config|set',
+  'debug',
+  'flushall',
+  'flushdb',
+  'module|load',
+  'module|unload',
+  'script|flush',
+])
+/** Commands that need the right to read every key. KEYS and SCAN are not among them: they leave keys out. */
+const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
+
+/** Checks whether a user may run a command. @returns null if so. */
+export function refusalOf(principal: Principal, command: Command, args: Args): Refusal | null {
+  if (isAdmin(principal)) return null
+  const name = fullName(command, args)
+  if (FOR_ADMINS.has(name)) return refusedCommand(name)
+  if (OVER_EVERYTHING.has(name)) return mayOver(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
+  if (command.flags.includes('pubsub')) return refusalOfChannels(principal, command, args)
+  const keys = keysOf(command, args)
+  if (keys.length === 0) return null
+  const role: Role = command.flags.includes('write') ? 'write' : 'read'
+  const key = keys.find((each) => !mayOver(principal, role, each))
+  if (key === undefined) return null
+  // If the user has that role nowhere, the command is refused rather than the key.
+  return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
+}
+
+const holds = (principal: Principal, role: Role): boolean =>
+  principal.grants.some(({ prefix }) => mayOver(principal, role, prefix))
+
+function refusalOfChannels(principal: Principal, command: Command, args: Args): Refusal | null {
+  const { name } = command
+  if (name === 'publish' || name === 'spublish')
+    return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
+  const kind = KIND_OF[name]
+  if (kind === undefined) return null
+  const refused = args.texts(1).find((channel) => !mayHear(principal, kind, channel))
+  return refused === undefined ? null : refusedChannel(refused)
+}
+
+const KIND_OF: Readonly<Record<string, Kind>> = {
+  subscribe: 'channels',
+  psubscribe: 'patterns',
+  ssubscribe: 'shardChannels',
+}
+
+/** A channel counts as a key of its name. False keyspace events need the right to write every key. */
+export const mayPublish = (principal: Principal, channel: string): boolean =>
+  mayOver(
+    principal,
+    'write',
+    channel.startsWith(EVENTS) || channel === INVALIDATIONS ? EVERYTHING : asKey(channel),
+  )
+
+export function mayHear(principal: Principal, kind: Kind, channel: string): boolean {
+  // Each client only hears there of keys that it may read.
+  if (kind === 'channels' && channel === INVALIDATIONS) return true
+  const begins = kind === 'patterns' ? prefixOf(channel) : channel
+  return mayOver(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
+}
+
+/** The prefix of the keys whose events such channels carry; null if they carry none. */
+function areaOfEvents(begins: string, isPattern: boolean): Key | null {
+  for (const [database, keyspace] of KEYSPACES.entries())
+    if (begins.startsWith(keyspace)) return asKey(areaOf(database) + begins.slice(keyspace.length))
+  const mayBeOne = begins.startsWith(EVENTS) || (isPattern && EVENTS.startsWith(begins))
+  return mayBeOne ? EVERYTHING : null
+}
+
+/** Whether a user may keep the subscriptions of a client. */
+export function mayStaySubscribed(principal: Principal, { subscriptions }: ClientState): boolean {
+  if (isAdmin(principal)) return true
+  for (const kind of KINDS)
+    for (const channel of subscriptions[kind]) if (!mayHear(principal, kind, channel)) return false
+  return true
+}
+
+/** The prefixes within a prefix that a user may read, in order. */
+export function readableWithin(principal: Principal | null, prefix: Key): readonly Key[] {
+  if (principal === null) return []
+  if (mayOver(principal, 'read', prefix)) return [prefix]
+  const inside = principal.grants.map((grant) => grant.prefix).filter((area) => area.startsWith(prefix))
+  return inside.sort().filter((area, i) => !inside.slice(0, i).some((wider) => area.startsWith(wider)))
+}
+
+/** Whether KEYS and SCAN show this key to a user. */
+export const maySee = (principal: Principal | null, key: Key): boolean =>
+  principal !== null && mayOver(principal, 'read', key)
+
+const refusedCommand = (name: string): Refusal => ({
+  text: `NOPERM this user has no permissions to run the '${name}' command`,
+  dryRun: `This user has no permissions to run the '${name}' command`,
+})
+const refusedKey = (key: Key): Refusal => ({
+  text: 'NOPERM this user has no permissions to access one of the keys used as arguments',
+  dryRun: `This user has no permissions to access the '${key}' key`,
+})
+const refusedChannel = (channel: string): Refusal => ({
+  text: 'NOPERM this user has no permissions to access one of the channels used as arguments',
+  dryRun: `This user has no permissions to access the '${channel}' channel`,
+})

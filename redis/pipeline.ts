@@ -1,0 +1,402 @@
+/**
+ * The one way from a connection to the keys. Each command on keys, alone or in a transaction, becomes part of
+ * a batch. `#send` gives every batch to the store, and `#show` writes every reply.
+ *
+ * The requests take effect in their order, but share the chain's round trips: consecutive reads are one batch
+ * and so see one snapshot, and consecutive writes are on their way together, with small reads between them.
+ */
+import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
+import { ERRORS } from '../protocol/errors.ts'
+import type { ChainId, Key } from '../protocol/ids.ts'
+import { type Command, checkKeySizes, isWrite, keysOf } from './command.ts'
+import { failureText } from './failures.ts'
+import type { Holding } from './held-replies.ts'
+import {
+  type KeyedRequest,
+  keptRead,
+  type Outcome,
+  outcomeOf,
+  readOf,
+  runWithoutKeys,
+  type Work,
+  writeOf,
+} from './operations.ts'
+import { type InputPositions, RefusedWrites } from './refused-writes.ts'
+import { ReplyError } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+import type { Args } from './request-reader.ts'
+import type { Done, DoorServices, RedisSession, Transaction } from './session.ts'
+import { LIMITS } from './settings.ts'
+import type { WriteLane } from './store.ts'
+import type { Route } from './topology.ts'
+import { isTracked } from './tracking.ts'
+
+interface GrowingWork extends Work {
+  readonly requests: KeyedRequest[]
+  readonly keys: Key[]
+}
+
+/** Work on its way through the pipeline. */
+interface Batch extends GrowingWork {
+  /** Null: the requests name no key, so this server runs them by itself. */
+  readonly chain: ChainId | null
+  /** Whether the batch takes its place among the writes at the head. Otherwise any replica answers it. */
+  readonly isAtHead: boolean
+  readonly transaction: Transaction | null
+  isSent: boolean
+  outcome: Outcome | null
+  /** Counts the memory of a read's result until it is shown. */
+  held: Holding | null
+  /** Errors that answer the requests right behind this batch. */
+  refusals: string[] | null
+}
+
+const REFUSALS_IN_ROW_MAX = 16
+
+export class Pipeline {
+  readonly #session: RedisSession
+  readonly #door: DoorServices
+  readonly #answered: () => void
+  readonly #lane: WriteLane
+  readonly #refused: RefusedWrites
+  /** Complete batches in order: either writes, which have all been sent, or reads, which go one at a time. */
+  #batches: Batch[] = []
+  /** The batch that further reads may join. */
+  #growing: Batch | null = null
+  #readKeysMax: number = LIMITS.readKeysFirst
+  /** The number of reads that have followed the newest write to the head. */
+  #readsInRow = 0
+
+  /** The store calls `answered` from inside, so that function must not call the store. */
+  constructor(session: RedisSession, input: InputPositions, answered: () => void) {
+    this.#session = session
+    this.#door = session.door
+    this.#answered = answered
+    this.#lane = session.door.store.openLane()
+    this.#refused = new RefusedWrites(input)
+  }
+
+  get isEmpty(): boolean {
+    return this.#growing === null && this.#batches.length === 0
+  }
+
+  /** Whether `advance` has more to do. */
+  get hasMore(): boolean {
+    const first = this.#batches[0]
+    return first !== undefined && (!first.isSent || first.outcome !== null)
+  }
+
+  clear(): void {
+    for (const { held } of this.#batches) held?.end()
+    this.#batches = []
+    this.#growing = null
+  }
+
+  /**
+   * Takes a command on keys.
+   *
+   * @returns false if it has to wait for the requests before it.
+   * @throws {ReplyError} another server has to answer it, or none can.
+   */
+  add(command: Command, args: Args): boolean {
+    const keys = keysOf(command, args)
+    if (keys.length === 0)
+      return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
+    const { chain, isHead } = this.#route(command, keys)
+    const last = this.#batches.at(-1)
+    if (isWrite(command)) {
+      if (!this.#mayGoToHead(chain)) return false
+      this.#readsInRow = 0
+    } else if (last?.isAtHead) {
+      // This client writes here, so it takes this server for the master: its map is old.
+      if (!isHead && !this.#session.readOnly && !this.#door.proxies)
+        throw new ReplyError(this.#door.topology.redirection(keys[0] as Key))
+      if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
+      this.#readsInRow++
+    } else return this.#addRead(command, args, keys, chain)
+    return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
+  }
+
+  /** Takes a transaction. The pipeline must be empty. @throws {ReplyError} as `add` does. */
+  addTransaction(transaction: Transaction): void {
+    const { watched, isTracked } = transaction
+    const requests = transaction.requests.map(({ command, args }) => ({
+      command,
+      args,
+      keys: keysOf(command, args),
+    }))
+    const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
+    checkKeySizes(keys)
+    this.#startAlone({ requests, keys, watched, isTracked }, transaction)
+  }
+
+  /** Ends the batch that reads may join, so that it can be sent. @returns false if there is none. */
+  close(): boolean {
+    if (this.#growing === null) return false
+    this.#batches.push(this.#growing)
+    this.#growing = null
+    return true
+  }
+
+  /**
+   * Puts an error behind the replies of the writes, so that the next requests need not wait for them. After a
+   * move of slots, each `MOVED` in a pipeline would otherwise cost the time of one commit.
+   *
+   * @returns false if the request has to wait.
+   */
+  refuseNext(text: string): boolean {
+    const last = this.#batches.at(-1)
+    if (!last?.isAtHead) return false
+    last.refusals ??= []
+    if (last.refusals.length >= REFUSALS_IN_ROW_MAX) return false
+    last.refusals.push(text)
+    return true
+  }
+
+  /**
+   * Sends the next batch of reads, and writes the replies that are known, until the buffer should be sent.
+   *
+   * @returns false if no further request may be taken until the store has answered.
+   */
+  advance(reply: ReplyWriter): boolean {
+    const batches = this.#batches
+    const first = batches[0]
+    if (first === undefined) return true
+    if (!first.isSent) this.#send(first)
+    if (first.outcome === null) return first.isAtHead && first.transaction === null
+    if (maySucceedApart(first, first.outcome)) {
+      first.held?.end()
+      const { requests, chain, isTracked } = first
+      batches.splice(0, 1, ...requests.map((request) => batchOf(this.#workOf(request, isTracked), chain)))
+      return true
+    }
+    let shown = 0
+    for (const batch of batches) {
+      if (batch.outcome === null || reply.length > LIMITS.outputPauseBytes) break
+      shown++
+      this.#show(batch, batch.outcome, reply)
+    }
+    batches.splice(0, shown)
+    if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
+      batches.unshift(restOf(first, first.outcome.count))
+    return true
+  }
+
+  /**
+   * @throws {ReplyError} the keys are elsewhere, or the request must stay behind a write that was refused.
+   */
+  #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+    this.#refused.check(keys)
+    try {
+      return this.#door.routeFor(this.#session, command, keys)
+    } catch (error) {
+      if (error instanceof ReplyError && isWrite(command)) this.#refused.note(error.message, keys[0] as Key)
+      throw error
+    }
+  }
+
+  #workOf(request: KeyedRequest, tracked = isTracked(this.#session)): GrowingWork {
+    return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
+  }
+
+  /** Finds the chain of some work and sends it, while the pipeline is empty. Without keys, it runs here. */
+  #startAlone(work: GrowingWork, transaction: Transaction | null): true {
+    if (work.keys.length > 0) {
+      // A server that can carry out a write can also answer the reads.
+      const write = work.requests.find(({ command }) => isWrite(command))?.command
+      const { chain } = this.#route(write ?? { flags: [] }, work.keys)
+      return this.#start(batchOf(work, chain, write !== undefined, transaction))
+    }
+    const outcome = runWithoutKeys(work, this.#session)
+    if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
+    const batch = batchOf(work, null, false, transaction)
+    this.#batches.push(batch)
+    this.#end(batch, outcome)
+    return true
+  }
+
+  /** Sends a batch at once, while the arguments of its request are still in the reader's buffer. */
+  #start(batch: Batch): true {
+    this.#send(batch)
+    this.#batches.push(batch)
+    return true
+  }
+
+  #addRead(command: Command, args: Args, keys: Key[], chain: ChainId): boolean {
+    const batch = this.#growing
+    if (batch === null) {
+      this.#growing = batchOf(this.#workOf(keptRead(command, args, keys)), chain)
+      return true
+    }
+    // A call of a script by its hash may stand for megabytes, so it begins a batch of its own.
+    if (batch.chain !== chain || command.complete !== undefined) return false
+    if (batch.keys.length + keys.length > this.#readKeysMax) return false
+    if (batch.isTracked !== isTracked(this.#session)) return false
+    batch.requests.push(keptRead(command, args, keys))
+    for (const key of keys) batch.keys.push(key)
+    return true
+  }
+
+  /** Whether a request may be sent to the head now, behind the writes that are on their way. */
+  #mayGoToHead(chain: ChainId): boolean {
+    const last = this.#batches.at(-1)
+    if (last === undefined) return this.#growing === null
+    // Each connection of a busy user goes on with one write at a time, which leaves room for other users.
+    if (this.#door.writesOnWay.isFull(this.#session.principal)) return false
+    return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
+  }
+
+  /**
+   * Whether the head may carry out this read in its place among the writes. If it waited for them, the writes
+   * behind it would wait, too: an application that shares one connection would get one write per round trip.
+   */
+  #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
+    const readsOneValue =
+      keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
+    if (!readsOneValue || this.#readsInRow >= LIMITS.readsBehindWriteMax) return false
+    const bytes = this.#door.store.sizeAtHead(chain, keys[0] as Key)
+    return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
+  }
+
+  /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
+  #send(batch: Batch): void {
+    const session = this.#session
+    const { store, writesOnWay, heldReplies } = this.#door
+    const chain = batch.chain as ChainId
+    batch.isSent = true
+    if (batch.isAtHead) {
+      const command = writeOf(batch, session)
+      const user = session.principal
+      writesOnWay.add(user, 1)
+      return this.#lane.write(chain, command, (result) => {
+        writesOnWay.add(user, -1)
+        this.#onResult(batch, command, withoutDoubt(batch, result))
+      })
+    }
+    const command = readOf(batch, session)
+    store.read(chain, command, (result) => {
+      // A connection that was closed meanwhile must not hold memory.
+      if (session.closed) return
+      batch.held = heldReplies.begin()
+      this.#onResult(batch, command, batch.held.values(result))
+    })
+  }
+
+  /** Is called from inside a replica's step, which a fault of one connection must not break off. */
+  #onResult(
+    batch: Batch,
+    command: ReadCommand | WriteCommand,
+    result: ReadResult | WriteResult | Failure,
+  ): void {
+    try {
+      this.#end(batch, outcomeOf(command, result))
+    } catch (error) {
+      this.#session.giveUp(this.#door.host.errorFor(error).message)
+    }
+  }
+
+  /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */
+  #end(batch: Batch, outcome: Outcome): void {
+    if (outcome.type === 'done') {
+      for (const message of outcome.messages) this.#door.channels.publish(message)
+      if (this.#session.tracking !== null)
+        this.#door.tracking.wrote(this.#session, outcome.changed, outcome.at)
+    }
+    batch.outcome = outcome
+    this.#answered()
+  }
+
+  /** Writes the replies of a batch, and remembers what the client has read. */
+  #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
+    const door = this.#door
+    const { requests, transaction } = batch
+    const begun = reply.length
+    if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
+    else if (outcome.type === 'failure')
+      for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
+        this.#showFailure(batch, keys[0] ?? null, outcome, reply)
+    else if (outcome.type === 'changed') reply.nullArray()
+    else {
+      if (transaction !== null) door.answer(reply, () => transaction.show(outcome, reply))
+      else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
+      if (batch.isTracked) this.#track(outcome)
+    }
+    if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
+    if (batch.held === null) return
+    batch.held.end()
+    if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
+    else if (this.#readKeysMax < LIMITS.readKeysMax) this.#readKeysMax *= 2
+  }
+
+  #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
+    const text = failureText(failure, key, this.#door.topology)
+    if (key !== null && requests.some(({ command }) => isWrite(command))) this.#refused.note(text, key)
+    this.#door.refuse(reply, text)
+  }
+
+  #showOne({ requests }: Batch, index: number, done: Done, reply: ReplyWriter): void {
+    const begun = reply.length
+    this.#door.answer(reply, () => done.show(index, reply))
+    if (requests[index]?.command.name !== 'get') return
+    if (reply.isNullAt(begun)) this.#door.statistics.misses++
+    else this.#door.statistics.hits++
+  }
+
+  /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
+  #track({ read, changed, at }: Done): void {
+    const session = this.#session
+    const own = new Set(session.tracking?.noLoop ? [] : changed)
+    const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
+    if (outdated.length > 0) this.#door.tracking.invalidate(session, outdated)
+    if (current.length > 0) this.#door.tracking.note(session, current, at)
+  }
+}
+
+function batchOf(
+  { requests, keys, watched, isTracked }: GrowingWork,
+  chain: ChainId | null,
+  isAtHead = false,
+  transaction: Transaction | null = null,
+): Batch {
+  const isSent = chain === null
+  return {
+    requests,
+    keys,
+    watched,
+    isTracked,
+    chain,
+    isAtHead,
+    transaction,
+    isSent,
+    outcome: null,
+    held: null,
+    refusals: null,
+  }
+}
+
+/** Makes a batch of the reads that a replica has left for later. */
+function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
+  const requests = all.slice(answered)
+  return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
+}
+
+/**
+ * Whether reads that have failed together may succeed alone: they cost too much for one piece, one of them
+ * has a bad key, or the slot of one of them has moved.
+ */
+function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
+  if (transaction !== null || requests.length === 1) return false
+  if (outcome.type !== 'failure') return outcome.type === 'refused'
+  return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
+}
+
+/** A read has no effect, so its client may always repeat it. */
+function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
+  const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
+  if (!isInDoubt || requests.some(({ command }) => isWrite(command))) return result
+  return {
+    type: 'failure',
+    code: 'OVERLOADED',
+    message: 'the head has changed while this read was under way',
+  }
+}

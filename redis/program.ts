@@ -1,0 +1,242 @@
+/**
+ * Commands of Redis as procedures of a chain. A program that writes runs at the head, in
+ * one piece and on the newest versions; one that only reads runs at any replica, at one commit point.
+ * Programs travel as the requests that clients sent.
+ */
+
+import type { ProcedureOutcome, ProcedureState, Procedures } from '../chain/procedures.ts'
+import { ANYBODY, type Grant, type Principal } from '../protocol/access.ts'
+import { CodecError, FieldReader } from '../protocol/codec/fields.ts'
+import type { Call } from '../protocol/commands.ts'
+import { asSeq, type Key } from '../protocol/ids.ts'
+import { BODY_BYTES_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
+import {
+  CHANGED,
+  encodeProgram,
+  encodeRefusal,
+  encodeReplies,
+  type ProgramMode,
+  readGrants,
+  readMode,
+  type Watched,
+  withKeys,
+  withMessages,
+} from '../protocol/programs.ts'
+import { isWrite, keysOf, type Request } from './command.ts'
+import { areaOf, DATABASES } from './databases.ts'
+import { inStore } from './faults.ts'
+import { ScriptStarved } from './lua/time-budget.ts'
+import type { ProgramHost } from './program-host.ts'
+import { commandOf } from './registry.ts'
+import { ReplyError } from './reply-error.ts'
+import { ReplyWriter } from './reply-writer.ts'
+import { Args } from './request-reader.ts'
+import { runCommand } from './run-command.ts'
+import type { Reach } from './script-keys.ts'
+import type { Scripts } from './scripts.ts'
+import type { DoorServices, RedisSession } from './session.ts'
+import { LIMITS } from './settings.ts'
+import { Space } from './space.ts'
+
+/** The parts of a session that decide about the replies. */
+type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
+  readonly door: Pick<DoorServices, 'host' | 'proxies'>
+}
+
+interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
+  /** The keys of the requests and the watched ones. Default: they are looked for. */
+  readonly keys?: readonly Key[]
+  readonly watched?: Watched | null
+}
+
+const NOTHING_WATCHED: Watched = new Map()
+
+/**
+ * A procedure made of requests, whose keys must all belong to one chain. It is only encoded if it travels: a
+ * replica of this process runs it as it is. The requests must stay as they are until then.
+ */
+export class Program implements Call {
+  readonly type = 'call'
+  readonly keys: readonly Key[]
+  readonly requests: readonly Request[]
+  readonly mode: ProgramMode
+  readonly user: Principal | null
+  readonly watched: Watched
+
+  constructor(given: readonly Request[], { protocol, principal, door }: Asker, options: ProgramOptions = {}) {
+    const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
+    this.keys = keys.length < 2 ? keys : [...new Set(keys)]
+    this.requests = completedAll(given, door.host.scripts)
+    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: door.proxies }
+    this.user = principal
+    this.watched = watched ?? NOTHING_WATCHED
+  }
+
+  get procedure(): Uint8Array {
+    const { keys, mode, watched, user } = this
+    const requests = this.requests.map(({ args }) => args)
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).procedure
+  }
+}
+
+const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
+  requests.flatMap(({ command, args }) => keysOf(command, args))
+
+/** A shorter script counts as this many bytes, because it takes time to put it in the place of its hash. */
+const SCRIPT_BYTES_MIN = 4096
+
+/** @throws {ReplyError} the requests are too long together, now that each hash has become its script. */
+function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
+  let bytes = 0
+  return given.map((request, i) => {
+    const whole = completed(request, scripts)
+    // One request alone is never refused.
+    if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
+    if (bytes > LIMITS.queuedBytesMax)
+      throw new ReplyError(
+        `ERR the scripts of a transaction have at most ${LIMITS.queuedBytesMax} bytes together`,
+      )
+    return whole
+  })
+}
+
+function completed(request: Request, scripts: Scripts): Request {
+  request.command.remember?.(request.args, scripts)
+  const args = request.command.complete?.(request.args, scripts) ?? null
+  return args === null ? request : { command: commandOf(args), args }
+}
+
+/** @throws {CodecError | ReplyError} these are not the bytes of a request that may be part of a program. */
+function readRequest(reader: FieldReader): Request {
+  const args = new Args()
+  args.area = reader.name()
+  if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
+  for (let left = reader.listLength(); left > 0; left--) {
+    const start = reader.count()
+    // Arguments that share their bytes could be far longer together than their request.
+    if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
+    args.add(start, start + reader.count())
+  }
+  const { buffer, byteOffset, length } = reader.bytes()
+  args.buffer = Buffer.from(buffer, byteOffset, length)
+  if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends behind its request')
+  return { command: commandOf(args), args }
+}
+
+/** Makes the function with which the replicas of a server run programs. */
+export const proceduresOf =
+  (host: ProgramHost): Procedures =>
+  (call, state) =>
+    runProgram(call, state, host)
+
+/** Runs a program. Unless the store fails, what the program throws is its answer, and it changes nothing. */
+export function runProgram(call: Call, state: ProcedureState, host: ProgramHost): ProcedureOutcome {
+  try {
+    const program = call instanceof Program ? call : decodeProgram(call, state)
+    for (const [key, version] of program.watched)
+      if ((inStore(() => state.newest(key))?.version ?? null) !== version)
+        return { writes: [], reply: CHANGED }
+    const reach = reachOf(call, program, state)
+    try {
+      return runRequests(program, state, host, reach)
+    } catch (error) {
+      if (!(error instanceof ScriptStarved)) throw error
+      return runRequests(program, state, host, reach)
+    }
+  } catch (error) {
+    const message =
+      error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
+    return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
+  }
+}
+
+const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
+
+/**
+ * Finds how far scripts may reach beyond their KEYS. Any client can send a program that names rights, as a
+ * proxy does for its user. So those rights only count together with the rights of the sender.
+ */
+function reachOf(
+  call: Call,
+  { user, mode: { isOfProxy = false } }: Omit<Program, keyof Call>,
+  { undeclared }: ProcedureState,
+): Reach | null {
+  const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
+  if (!sender || undeclared === undefined) return null
+  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
+}
+
+/**
+ * Any native client can send a program, and it is decoded before its work is counted. These bounds leave room
+ * for the largest transaction that a listener takes, with its watched keys, its scripts and the grants.
+ */
+const PROGRAM_LIMITS = { itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax, keyBytesMax: BODY_BYTES_MAX }
+const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + BODY_BYTES_MAX
+
+/** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
+function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
+  if (procedure.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
+  const reader = new FieldReader(procedure)
+  reader.limit(PROGRAM_LIMITS)
+  const mode = readMode(reader)
+  const versions = reader.list((from) => [from.key(), from.count()] as const)
+  const count = reader.listLength()
+  if (count > LIMITS.queuedMax) throw new CodecError(`more than ${LIMITS.queuedMax} requests`)
+  const requests = Array.from({ length: count }, () => readRequest(reader))
+  if (state.isRepeated) refuseScripts(requests)
+  const grants = readGrants(reader)
+  const given = new Set(keys)
+  // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
+  const isForeign = (key: Key) => !given.has(key)
+  const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
+  if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
+    throw new ReplyError('ERR a program may only use the keys that it names')
+  const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
+  const user = grants === null ? null : userWith(grants)
+  return { requests, mode, watched, user }
+}
+
+/**
+ * Refuses scripts in a program that every member of a quorum runs. The members would not agree: a script is
+ * ended by the clock, its memory depends on what its interpreter has run before, and it can see
+ * addresses.
+ *
+ * @throws {ReplyError} one of the requests is a script.
+ */
+function refuseScripts(requests: readonly Request[]): void {
+  if (requests.some(({ command }) => command.group === 'scripting'))
+    throw new ReplyError(
+      'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
+    )
+}
+
+/** Separate reads end after this cost, some milliseconds, so that other clients are served in between. */
+const EARLY_END_COST = 4000
+
+/** Takes the replies of one program after the other. */
+const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
+
+/** @throws {ReplyError} the program as a whole is refused. */
+function runRequests(
+  { requests, mode, user }: Omit<Program, keyof Call>,
+  state: ProcedureState,
+  host: ProgramHost,
+  reach: Reach | null,
+): ProcedureOutcome {
+  // A client can send a program as a write although it only reads. Its reply is then part of the entry.
+  const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
+  const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
+  space.reach = reach
+  if (mode.reportsKeys) space.read = new Set()
+  replies.reset(false)
+  replies.protocol = mode.protocol
+  const ends: number[] = []
+  for (const request of requests) {
+    runCommand(space, request, replies)
+    ends.push(replies.length)
+    if (mode.mayEndEarly && (space.cost > EARLY_END_COST || replies.length > LIMITS.readBytesWanted)) break
+  }
+  const answer = encodeReplies(replies.written, ends)
+  const reported = space.read === null ? answer : withKeys(answer, [...space.read], space.changed)
+  return { writes: space.mutations, reply: withMessages(reported, space.messages) }
+}

@@ -1,0 +1,100 @@
+/** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
+import type { CollectionType } from '../../protocol/collections.ts'
+import { textOf, toInt64 } from '../numbers.ts'
+import { MemorySource, RdbReader } from './bytes.ts'
+import { Crc64 } from './crc64.ts'
+import { dialectOf } from './dialect.ts'
+import { type RdbValue, readValue } from './value-reader.ts'
+
+/** The version of Redis 7.0. Later ones read it, too. */
+const VERSION = 10
+const VERSION_BYTES = 2
+const CHECKSUM_BYTES = 8
+
+/**
+ * Reads a payload. Its members are read from it on the way.
+ *
+ * @param charge - gets the number of bytes before they are summed up or unpacked. It may throw.
+ * @returns null: it is not what DUMP has made, was changed since, or has an unknown version.
+ * @throws {RdbError} the checksum is right, but the value is damaged or unknown.
+ */
+export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbValue | null {
+  charge(payload.length)
+  const checksumAt = payload.length - CHECKSUM_BYTES
+  const versionAt = checksumAt - VERSION_BYTES
+  const dialect = versionAt < 0 ? null : dialectOf(payload.readUInt16LE(versionAt))
+  if (dialect === null) return null
+  const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
+  if (!checksum.equals(payload.subarray(checksumAt))) return null
+  const reader = new RdbReader(new MemorySource(payload.subarray(0, versionAt)), charge)
+  return readValue(reader, reader.byte(), dialect)
+}
+
+/** Adds version and checksum. */
+function closed(parts: readonly Uint8Array[]): Buffer {
+  const payload = Buffer.concat([...parts, Uint8Array.of(VERSION, 0)])
+  return Buffer.concat([payload, new Crc64().add(payload).bytes])
+}
+
+/** The number of the plainest form of each type. Redis itself finds a better one when it reads it. */
+const TYPES = { string: 0, list: 1, set: 2, hash: 4, zset: 5 } as const
+
+/** Redis writes texts of this length as integers if they are some. */
+const INTEGER_TEXT_MAX = 11
+
+/** Writes a value piece by piece: a string, or the number of members and then each of them. */
+export class DumpWriter {
+  readonly #parts: Uint8Array[]
+  /** Number of bytes so far. */
+  length = 1
+
+  constructor(type: 'string' | CollectionType) {
+    this.#parts = [Uint8Array.of(TYPES[type])]
+  }
+
+  #add(part: Uint8Array): void {
+    this.#parts.push(part)
+    this.length += part.length
+  }
+
+  count(count: number): void {
+    this.#add(lengthBytes(count))
+  }
+
+  string(bytes: Uint8Array): void {
+    const number = bytes.length > INTEGER_TEXT_MAX ? null : toInt64(textOf(bytes))
+    const integer = number === null ? null : integerBytes(Number(number))
+    if (integer !== null) return this.#add(integer)
+    this.#add(lengthBytes(bytes.length))
+    this.#add(bytes)
+  }
+
+  score(score: number): void {
+    const bytes = Buffer.allocUnsafe(8)
+    bytes.writeDoubleLE(score)
+    this.#add(bytes)
+  }
+
+  end(): Buffer {
+    return closed(this.#parts)
+  }
+}
+
+function lengthBytes(length: number): Uint8Array {
+  if (length < 0x40) return Uint8Array.of(length)
+  if (length < 0x4000) return Uint8Array.of(0x40 | (length >>> 8), length & 0xff)
+  return Uint8Array.of(0x80, length >>> 24, length >>> 16, length >>> 8, length)
+}
+
+/** Writes an integer of at most 32 bits in its shortest form. @returns null: it is longer. */
+function integerBytes(number: number): Uint8Array | null {
+  for (const [form, byteCount] of [1, 2, 4].entries()) {
+    const isWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)
+    if (isWide) continue
+    const bytes = Buffer.allocUnsafe(1 + byteCount)
+    bytes[0] = 0xc0 | form
+    bytes.writeIntLE(number, 1, byteCount)
+    return bytes
+  }
+  return null
+}

@@ -1,0 +1,224 @@
+/** Reads values as DUMP and RDB files have them. */
+import type { CollectionType } from '../../protocol/collections.ts'
+import { toFloat } from '../numbers.ts'
+import { type RdbReader, textBytes } from './bytes.ts'
+import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact.ts'
+import type { Dialect } from './dialect.ts'
+import { RdbError } from './rdb-error.ts'
+import { skipArray, skipModule, skipStream } from './skipped.ts'
+
+/**
+ * The name of a member and what this store keeps under it. Members of sets have no value, items no name. Only
+ * a field of a hash can have a time of expiry, in milliseconds since 1970.
+ */
+export type RdbMember = readonly [name: Buffer, value: Buffer, expiresAt?: number]
+
+export type RdbValue =
+  | { readonly type: 'string'; readonly value: Buffer }
+  /** The members are read on the way, and must all be read before the reader is used again. */
+  | { readonly type: CollectionType; readonly members: Iterable<RdbMember> }
+  /** Something that has no place in this store. `skip` passes over it, so that what follows can be read. */
+  | { readonly type: 'unsupported'; readonly reason: string; skip(): void }
+
+const NOTHING = Buffer.alloc(0)
+
+/** Reads a value of one type. */
+type ReadValue = (reader: RdbReader) => RdbValue
+
+const collection =
+  (type: CollectionType, members: (reader: RdbReader) => Iterable<RdbMember>): ReadValue =>
+  (reader) => ({ type, members: members(reader) })
+
+const list = (items: (reader: RdbReader) => Iterable<Buffer>) =>
+  collection('list', function* (reader) {
+    for (const item of items(reader)) yield [NOTHING, item]
+  })
+
+const set = (names: (reader: RdbReader) => Iterable<Buffer>) =>
+  collection('set', function* (reader) {
+    for (const name of names(reader)) yield [name, NOTHING]
+  })
+
+const hash = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
+  collection('hash', (reader) => pairsOf(entries(reader)))
+
+const zset = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
+  collection('zset', function* (reader) {
+    for (const [name, score] of pairsOf(entries(reader)))
+      yield [name, scoreBytes(toFloat(score.toString('latin1')))]
+  })
+
+function* pairsOf(entries: Iterable<Buffer>): Generator<RdbMember, void> {
+  let name: Buffer | null = null
+  for (const entry of entries) {
+    if (name === null) name = entry
+    else {
+      yield [name, entry]
+      name = null
+    }
+  }
+  if (name !== null) throw new RdbError('a member has no value')
+}
+
+function scoreBytes(score: number): Buffer {
+  if (Number.isNaN(score)) throw new RdbError('a score is not a number')
+  return textBytes(score)
+}
+
+/** Reads strings, as many as the length before them says, with `each` for one member. */
+const strings = (each = 1) =>
+  function* (reader: RdbReader): Generator<Buffer, void> {
+    for (let left = each * reader.length(); left > 0; left--) yield reader.string()
+  }
+
+/** Reads a collection that is one string. */
+const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbReader) =>
+  entries(reader.string())
+
+function* ziplists(reader: RdbReader): Generator<Buffer, void> {
+  yield* joined(strings()(reader), ziplistEntries)
+}
+
+/** Old versions of Redis left a few empty parts in lists. */
+const EMPTY_PARTS_MAX = 1000
+
+/** Yields the entries of all parts. Many empty ones would keep other clients waiting for nothing. */
+function* joined<Part>(
+  parts: Iterable<Part>,
+  entries: (part: Part) => Iterable<Buffer>,
+): Generator<Buffer, void> {
+  let emptyParts = 0
+  for (const part of parts) {
+    let isEmpty = true
+    for (const entry of entries(part)) {
+      isEmpty = false
+      yield entry
+    }
+    if (isEmpty && ++emptyParts > EMPTY_PARTS_MAX) throw new RdbError('a list has too many empty parts')
+  }
+}
+
+const [PLAIN, PACKED] = [1, 2]
+
+/** Reads a list of Redis 7: packed items, with large ones in between. */
+function* itemsOfNodes(reader: RdbReader): Generator<Buffer, void> {
+  yield* joined(nodesOf(reader), ([form, bytes]) => (form === PLAIN ? [bytes] : listpackEntries(bytes)))
+}
+
+function* nodesOf(reader: RdbReader): Generator<readonly [form: number, bytes: Buffer], void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const form = reader.length()
+    if (form !== PLAIN && form !== PACKED) throw new RdbError('a part of a list has an unknown form')
+    yield [form, reader.string()]
+  }
+}
+
+function* withBinaryScores(reader: RdbReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--)
+    yield [reader.string(), scoreBytes(reader.take(8).readDoubleLE())]
+}
+
+/** Lengths of a score as text that mean other things. */
+const SPECIAL_SCORES: Readonly<Record<number, number>> = {
+  253: Number.NaN,
+  254: Number.POSITIVE_INFINITY,
+  255: Number.NEGATIVE_INFINITY,
+}
+
+function* withScoresAsText(reader: RdbReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const name = reader.string()
+    const length = reader.byte()
+    yield [name, scoreBytes(SPECIAL_SCORES[length] ?? toFloat(reader.take(length).toString('latin1')))]
+  }
+}
+
+const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMember =>
+  expiresAt === null ? [name, value] : [name, value, expiresAt]
+
+/** Reads a large hash of Redis 7.4. The time of a field is counted from the earliest one, plus 1; 0: none. */
+function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
+  const earliest = reader.moment()
+  for (let left = reader.length(); left > 0; left--) {
+    const offset = reader.length()
+    yield fieldOf(reader.string(), reader.string(), offset === 0 ? null : earliest + offset - 1)
+  }
+}
+
+/** Reads a small hash of Redis 7.4: a listpack with name, value and time of each field; 0: none. */
+function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
+  reader.moment() // the earliest time
+  let field: Buffer[] = []
+  for (const entry of listpackEntries(reader.string())) {
+    const [name, value] = field
+    if (name === undefined || value === undefined) field.push(entry)
+    else {
+      const expiresAt = Number(entry.toString('latin1'))
+      if (!(expiresAt >= 0)) throw new RdbError('the time of a field is not a number')
+      yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
+      field = []
+    }
+  }
+  if (field.length > 0) throw new RdbError('a field has no time')
+}
+
+/** Reads a hash of Valkey 9. Each field is followed by its time; -1: none. */
+function* fieldsWithMoments(reader: RdbReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
+    yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
+  }
+}
+
+const unsupported =
+  (reason: string, skip: (reader: RdbReader) => void): ReadValue =>
+  (reader) => ({ type: 'unsupported', reason, skip: () => skip(reader) })
+
+const STREAM = 'this store has no streams'
+const MODULE = 'its type belongs to a module of Redis'
+export const FIELDS_EXPIRE = 'fields of a hash cannot expire in this store'
+
+type Types = Readonly<Record<number, ReadValue>>
+
+/** The types of both dialects, by their numbers. */
+const COMMON_TYPES: Types = {
+  0: (reader) => ({ type: 'string', value: reader.string() }),
+  1: list(strings()),
+  2: set(strings()),
+  3: collection('zset', withScoresAsText),
+  4: hash(strings(2)),
+  5: collection('zset', withBinaryScores),
+  7: unsupported(MODULE, skipModule),
+  9: hash(inOne(zipmapEntries)),
+  10: list(inOne(ziplistEntries)),
+  11: set(inOne(intsetEntries)),
+  12: zset(inOne(ziplistEntries)),
+  13: hash(inOne(ziplistEntries)),
+  14: list(ziplists),
+  15: unsupported(STREAM, (reader) => skipStream(reader, 1)),
+  16: hash(inOne(listpackEntries)),
+  17: zset(inOne(listpackEntries)),
+  18: list(itemsOfNodes),
+  19: unsupported(STREAM, (reader) => skipStream(reader, 2)),
+  20: set(inOne(listpackEntries)),
+  21: unsupported(STREAM, (reader) => skipStream(reader, 3)),
+}
+
+const TYPES: Readonly<Record<Dialect, Types>> = {
+  redis: {
+    ...COMMON_TYPES,
+    24: collection('hash', fieldsWithOffsets),
+    25: collection('hash', fieldsInListpack),
+    26: unsupported(STREAM, (reader) => skipStream(reader, 4)),
+    27: unsupported(STREAM, (reader) => skipStream(reader, 5)),
+    28: unsupported('this store has no arrays', skipArray),
+  },
+  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
+}
+
+/** @throws {RdbError} the type is unknown, or the data is damaged; also while the members are read. */
+export function readValue(reader: RdbReader, type: number, dialect: Dialect): RdbValue {
+  const read = TYPES[dialect][type]
+  if (read === undefined) throw new RdbError(`type ${type} is unknown`)
+  return read(reader)
+}

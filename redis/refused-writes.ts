@@ -1,0 +1,58 @@
+/**
+ * Extends the refusal of a write to the requests behind it. Clients repeat a request after MOVED, CLUSTERDOWN
+ * or TRYAGAIN, so a later request must not be carried out meanwhile: 1. `SET k 1` is answered TRYAGAIN,
+ * because the head is overloaded. 2. The head recovers, and carries out `SET k 2` of the same pipeline. 3.
+ * The client repeats `SET k 1`.
+ *
+ * This holds for the requests that had arrived when the refusal was written. A later one may be the
+ * repetition.
+ */
+import type { Key } from '../protocol/ids.ts'
+import { slotOf } from '../protocol/slots.ts'
+import { ReplyError } from './reply-error.ts'
+
+/** Positions in the bytes that a connection has received. */
+export interface InputPositions {
+  readonly receivedBytes: number
+  /** The end of the request that is being handled. */
+  readonly takenBytes: number
+}
+
+interface Refusal {
+  readonly text: string
+  /** Requests that end up to here are refused. */
+  readonly untilByte: number
+}
+
+/** TRYAGAIN holds for all keys, because its repetition comes over this connection, which keeps one order. */
+const ALL_SLOTS = -1
+
+export class RefusedWrites {
+  readonly #input: InputPositions
+  readonly #bySlot = new Map<number, Refusal>()
+  /** No refusal holds beyond this position. */
+  #untilByte = 0
+
+  constructor(input: InputPositions) {
+    this.#input = input
+  }
+
+  /** Notes the error that answers a write of this key. */
+  note(text: string, key: Key): void {
+    const isForSlot = text.startsWith('MOVED ') || text.startsWith('CLUSTERDOWN ')
+    if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
+    this.#untilByte = this.#input.receivedBytes
+    this.#bySlot.set(isForSlot ? slotOf(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
+  }
+
+  /** @throws {ReplyError} the present request would overtake a write that its client is going to repeat. */
+  check(keys: readonly Key[]): void {
+    if (this.#bySlot.size === 0) return
+    const { takenBytes } = this.#input
+    if (takenBytes > this.#untilByte) return this.#bySlot.clear()
+    for (const slot of [...keys.map(slotOf), ALL_SLOTS]) {
+      const refusal = this.#bySlot.get(slot)
+      if (refusal !== undefined && takenBytes <= refusal.untilByte) throw new ReplyError(refusal.text)
+    }
+  }
+}

@@ -1,0 +1,145 @@
+/** The parts of their connection and of the door that commands may read and change. */
+
+import type { Principal } from '../protocol/access.ts'
+import type { Key, Seq } from '../protocol/ids.ts'
+import type { ProgramEffects, Watched } from '../protocol/programs.ts'
+import type { WorkQueue } from '../server/scheduler.ts'
+import type { Access } from './access.ts'
+import type { ChangeFollower } from './change-follower.ts'
+import type { Channels } from './channels.ts'
+import type { ClientState } from './client-state.ts'
+import { type Command, fullName, type Request } from './command.ts'
+import type { Cursors } from './cursors.ts'
+import type { HeldReplies } from './held-replies.ts'
+import type { MultiState } from './multi-state.ts'
+import type { RedisPorts } from './ports.ts'
+import type { ProgramHost } from './program-host.ts'
+import { ReplyError } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
+import type { Args } from './request-reader.ts'
+import type { Settings } from './settings.ts'
+import type { Statistics } from './statistics.ts'
+import type { RedisStore } from './store.ts'
+import type { Route, Topology } from './topology.ts'
+import type { Tracking } from './tracking.ts'
+import type { WritesOnWay } from './writes-on-way.ts'
+
+/** Writes the reply of an asynchronous command that has ended. */
+export type Answer = (reply: ReplyWriter) => void
+
+/**
+ * Carries out a command that concerns the connection or the server. It writes the reply, or throws a
+ * `ReplyError`. If it has to wait, it returns a promise of its answer; but not in a transaction (`mayWait`).
+ */
+export type Serve = Serving<void> | Serving<Promise<Answer>>
+type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
+
+/** A command as a connection knows it. Without `serve`, it goes to the pipeline. */
+export interface SessionCommand extends Command {
+  readonly serve?: Serve
+  /** Whether it may be part of a transaction. Default: it may. */
+  readonly isQueued?: (door: DoorServices) => boolean
+}
+
+/** The requests were carried out. Each of them may have ended with an error of its own. */
+export interface Done extends ProgramEffects {
+  readonly type: 'done'
+  /** The number of replies. Of separate reads, only the first ones may have been answered. */
+  readonly count: number
+  /** The commit that the replies reflect. */
+  readonly at: Seq
+  /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
+  show(index: number, reply: ReplyWriter): void
+}
+
+/** Commands on keys that run in one piece and have one reply: those before EXEC, or WATCH. */
+export interface Transaction {
+  readonly requests: readonly Request[]
+  readonly watched: Watched
+  /** Whether the client may keep what these commands read. */
+  readonly isTracked: boolean
+  /** Writes that reply, unless the commands were not carried out. */
+  show(done: Done, reply: ReplyWriter): void
+}
+
+export interface RedisSession extends ClientState {
+  readonly id: number
+  readonly remote: string
+  readonly local: string
+  readonly openedMs: number
+  readonly lastCommand: string
+  readonly lastActiveMs: number
+  readonly inputBytes: number
+  /** Bytes of replies that the client has not read. */
+  readonly heldBytes: number
+  readonly multi: MultiState<SessionCommand>
+  readonly pipeline: { addTransaction(transaction: Transaction): void }
+  readonly door: DoorServices
+  /** Gives this connection its share of the server's time. */
+  readonly queue: WorkQueue
+  /** Switches replies on or off, as CLIENT REPLY asks for. */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void
+  /** Returns to the state of a new connection. */
+  reset(): void
+  /** Closes the connection after the replies that are written. */
+  end(): void
+  /** Closes the connection at once. */
+  kill(): void
+  /** Closes the connection soon, and logs the reason. */
+  giveUp(reason: string): void
+}
+
+export interface DoorServices {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  readonly store: RedisStore
+  readonly topology: Topology
+  readonly access: Access
+  readonly statistics: Statistics
+  readonly settings: Settings
+  readonly version: string
+  /** Whether it answers for keys of other servers by asking them. */
+  readonly proxies: boolean
+  readonly port: number
+  readonly sessions: Iterable<RedisSession>
+  readonly sessionCount: number
+  /** Each user has cursors of their own: many scans of one do not end those of another. */
+  cursorsOf(principal: Principal): Cursors
+  readonly commands: ReadonlyMap<string, SessionCommand>
+  readonly channels: Channels
+  readonly heldReplies: HeldReplies
+  readonly writesOnWay: WritesOnWay
+  readonly events: { classes: string }
+  readonly tracking: Tracking
+  readonly changes: ChangeFollower
+  /** Called with an error that is a bug of ours. */
+  readonly onBug: (error: unknown) => void
+  wallMs(): number
+  /** Answers with an error, and counts it. */
+  refuse(reply: ReplyWriter, text: string): void
+  /** Runs what writes one reply. If it throws a `ReplyError`, that is the whole reply. */
+  answer(reply: ReplyWriter, write: () => void): void
+  /** Finds the chain of these keys. @throws {ReplyError} another server has it, or none. */
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
+}
+
+/** Whether clients see this server as a replica. */
+export const isReplica = ({ door, follows }: Pick<RedisSession, 'door' | 'follows'>): boolean =>
+  !door.proxies && (follows || !door.topology.leadsAny)
+
+/** A proxy has all keys, so its clients must not switch to their cluster mode. */
+export const modeOf = ({ proxies }: DoorServices): string => (proxies ? 'standalone' : 'cluster')
+
+/** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
+export function needsCluster({ proxies }: DoorServices): void {
+  if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
+}
+
+/** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
+export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {
+  if (session.protocol === 3 || !session.isSubscribed) return
+  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
+  throw new ReplyError(
+    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  )
+}

@@ -1,0 +1,349 @@
+import type { ProcedureState } from '../chain/procedures.ts'
+import type { Principal } from '../protocol/access.ts'
+import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../protocol/collections.ts'
+import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'
+import { asKey, asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
+import { MILLIS_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
+import { PIECE_MS_MAX } from '../server/scheduler.ts'
+import { inStore } from './faults.ts'
+import { TimeBudget } from './lua/time-budget.ts'
+import { mixed } from './numbers.ts'
+import { PieceClock } from './piece-clock.ts'
+import type { ProgramHost } from './program-host.ts'
+import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
+import type { Reach } from './script-keys.ts'
+
+const ZERO = asMillis(0)
+export const NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
+export const KEEP: Expiry = { type: 'keep' }
+
+/** The moment that an expiry leads to if the write happens now. */
+export const momentOf = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
+  expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
+
+/** Parts that are read at a time. */
+const PARTS_PER_PAGE = 256
+/** Each member is an item of its own, and all have to fit into one entry. */
+const COPIED_MAX = 10_000
+
+/**
+ * The most that one program may cost. The unit is about a microsecond of CPU time, and everybody else waits
+ * meanwhile. A bound for each command would not do, because a program can have thousands of commands.
+ */
+const COST_MAX = 128_000
+const COST_OF_KEY = 2
+/** A part of a collection has a longer key, which has to be put together. */
+const COST_OF_PART = 3
+/** A change is also logged, sent and applied. */
+const COST_OF_CHANGE = 3
+/** The cost of an item that a walk passes. */
+const COST_OF_WALKED = 1.2
+/** The cost of a page of a walk, besides its items. */
+const COST_OF_PAGE = 8
+/** Bytes that are calculated with, one at a time, for one unit. */
+const CALCULATED_PER_UNIT = 256
+/** Bytes of keys and values that are copied for one unit. */
+const BYTES_PER_UNIT = 1024
+/** All servers and subscribers get a published message. */
+const COST_OF_MESSAGE = 12
+const COST_OF_SCRIPT_MS = 1000
+/** A walk looks at all changed items. This number of them costs one unit. */
+const CHANGED_PER_UNIT = 32
+/**
+ * Work can take far longer than it counts: the head looks at all changes of a collection that have not
+ * committed, and the store may have to wait for its disk. So a program that only one replica runs also has a
+ * bound on its CPU time. It is generous, so that on an ordinary machine the count decides.
+ */
+const CPU_MS_MAX = 3 * PIECE_MS_MAX
+/** The clock is read at each page of a walk, and after this much of other work. */
+const COST_BETWEEN_LOOKS = 2000
+
+type Item = Versioned & { readonly key: Key }
+
+/** The keys as a program sees them: the state that it runs on, with the changes that it has made so far. */
+export class Space {
+  readonly #state: ProcedureState
+  readonly #seed: number
+  readonly #host: ProgramHost | null
+  /** The user who has asked a Redis door; null: there is no such door, so the program cannot publish. */
+  readonly user: Principal | null
+  /** Messages that leave once the program has committed. */
+  readonly messages: Uint8Array[] = []
+  /** The keys that commands have read for a client that caches; null: nobody wants to know them. */
+  read: Set<Key> | null = null
+  /** Lets scripts use keys beyond their KEYS; null: they may not. */
+  reach: Reach | null = null
+  #messageBytes = 0
+  /** The new value of each changed item; null: it was deleted. */
+  readonly #changed = new Map<Key, Versioned | null>()
+  /** The earlier entry of `#changed` for each change by the present command; undefined: none. */
+  #before: { readonly key: Key; readonly item: Versioned | null | undefined }[] = []
+  #scriptTime: TimeBudget | null = null
+  #draws = 0
+  #cost = 0
+  #looksAtCost = COST_BETWEEN_LOOKS
+  #clock: PieceClock | null = null
+
+  /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
+  constructor(
+    state: ProcedureState,
+    seed = 0,
+    user: Principal | null = null,
+    host: ProgramHost | null = null,
+  ) {
+    this.#host = host
+    this.#state = state
+    this.#seed = seed
+    this.user = user
+  }
+
+  /** The server that runs the program. A space of values that have been read already has none. */
+  get host(): ProgramHost {
+    if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
+    return this.#host
+  }
+
+  /** The time that the program's scripts have left. What they use is part of its cost, too. */
+  get scriptTime(): TimeBudget {
+    if (this.#scriptTime !== null) return this.#scriptTime
+    const costBefore = this.#cost
+    let usedMs = 0
+    // That time includes the commands of the scripts, which have counted their work already.
+    this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
+      usedMs += ms
+      this.spend(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
+    })
+    return this.#scriptTime
+  }
+
+  /** The version of everything that the program writes. */
+  get seq(): Seq {
+    return this.#state.seq
+  }
+
+  /** The clock that decides what has expired. */
+  get wallMs(): Millis {
+    return this.#state.wallMs
+  }
+
+  /**
+   * Draws a number from 0 to 1. Without a seed, it depends on the state alone, so that all members of a
+   * quorum draw the same.
+   */
+  random(): number {
+    const draw = Math.imul(++this.#draws, 0x9e3779b1)
+    return mixed(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
+  }
+
+  /** The work so far, in the unit of `COST_MAX`. */
+  get cost(): number {
+    return this.#cost
+  }
+
+  /** @throws {ProgramStopped} the program has taken too long. */
+  #lookAtTime(): void {
+    this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
+    if (this.#state.isRepeated || this.#host === null) return
+    this.#clock ??= new PieceClock(this.#host.ports, CPU_MS_MAX)
+    if (this.#clock.isOver) this.spend(Number.POSITIVE_INFINITY)
+  }
+
+  /** Counts work, in the unit of `COST_MAX`. @throws {ProgramStopped} the whole program has done too much. */
+  spend(cost: number): void {
+    this.#cost += cost
+    if (this.#cost > COST_MAX)
+      throw new ProgramStopped('ERR this request reads too much at once; no key was changed')
+    if (this.#cost > this.#looksAtCost) this.#lookAtTime()
+  }
+
+  /** Counts work on so many bytes. @throws {ProgramStopped} the whole program has done too much. */
+  spendBytes(bytes: number): void {
+    this.spend(Math.floor(bytes / BYTES_PER_UNIT))
+  }
+
+  /** Counts a calculation that looks at each of so many bytes. */
+  spendOnEachByte(bytes: number): void {
+    this.spend(bytes / CALCULATED_PER_UNIT)
+  }
+
+  /** Counts work on one item of so many bytes. */
+  spendOnItem(bytes: number, cost = 1): void {
+    this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
+  }
+
+  /** @throws {ProgramStopped} the program publishes too much. */
+  publish(message: Uint8Array): void {
+    this.spend(COST_OF_MESSAGE)
+    this.#messageBytes += message.length
+    if (this.#messageBytes > READ_BYTES_MAX)
+      throw new ProgramStopped('ERR this request publishes too much at once; no key was changed')
+    this.messages.push(message)
+  }
+
+  /** Ends a command that has succeeded. */
+  keep(): void {
+    if (this.#before.length > 0) this.#before = []
+  }
+
+  /** Takes back what a command has changed that failed. */
+  undo(): void {
+    for (const { key, item } of this.#before.reverse()) {
+      if (item === undefined) this.#changed.delete(key)
+      else this.#changed.set(key, item)
+    }
+    this.#before = []
+  }
+
+  #change(key: Key, now: Versioned | null | undefined): void {
+    this.spendOnItem(key.length + (now?.value.length ?? 0), COST_OF_CHANGE)
+    this.#before.push({ key, item: this.#changed.get(key) })
+    if (now === undefined) this.#changed.delete(key)
+    else this.#changed.set(key, now)
+  }
+
+  /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
+  get(key: Key): Versioned | null {
+    return plain(this.item(key))
+  }
+
+  /** Reads whatever is stored under a key, also the root or a part of a collection. */
+  item(key: Key): Versioned | null {
+    const changed = this.#changed.get(key)
+    const item = changed === undefined ? this.#stored(key) : changed
+    this.spendOnItem(key.length + (item?.value.length ?? 0), isReserved(key) ? COST_OF_PART : COST_OF_KEY)
+    return item
+  }
+
+  #stored(key: Key): Versioned | null {
+    return inStore(() => this.#state.newest(key))
+  }
+
+  /** Sets a plain value. @throws {ReplyError} the value would look like the root of a collection. */
+  put(key: Key, value: Uint8Array, expiry: Expiry): void {
+    refuseRoot(value)
+    const before = this.item(key)
+    const expiresAtWallMs =
+      expiry.type === 'keep' ? (before?.expiresAtWallMs ?? ZERO) : momentOf(expiry, this.wallMs)
+    this.#replace(key, before, { value, expiresAtWallMs })
+  }
+
+  /** Sets when a key expires, whatever it holds. */
+  expire(key: Key, expiry: Exclude<Expiry, { type: 'keep' }>): void {
+    const before = this.item(key)
+    const expiresAtWallMs = momentOf(expiry, this.wallMs)
+    if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
+  }
+
+  /** Gives another key what one key holds, with its time to live. */
+  copy(from: Key, to: Key): void {
+    const source = this.item(from)
+    if (source === null) return
+    const root = rootOf(source.value)
+    const { expiresAtWallMs } = source
+    if (root === null) return this.put(to, source.value, { type: 'set', atWallMs: expiresAtWallMs })
+    if ((root.counts[0] ?? 0) > COPIED_MAX)
+      throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
+    const born = this.#state.seq
+    // The old collection may have the same birth. Its parts must not become those of the copy.
+    this.delete(to)
+    this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
+    const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]
+    for (let last: Key | null = null; ; ) {
+      const page = this.itemsFrom(parts, last, PARTS_PER_PAGE)
+      for (const { key, value } of page) this.putItem(asKey(copies + key.slice(parts.length)), value)
+      last = page.at(-1)?.key ?? null
+      if (last === null) return
+    }
+  }
+
+  delete(key: Key): void {
+    this.#replace(key, this.item(key), null)
+  }
+
+  #replace(key: Key, before: Versioned | null, now: Omit<Versioned, 'version'> | null): void {
+    const isPast = now !== null && now.expiresAtWallMs !== 0 && now.expiresAtWallMs <= this.wallMs
+    const next =
+      now === null || isPast
+        ? null
+        : { value: now.value, version: this.#state.seq, expiresAtWallMs: now.expiresAtWallMs }
+    const root = before === null ? null : rootOf(before.value)
+    if (root?.born === this.#state.seq && (next === null || rootOf(next.value)?.born !== root.born))
+      this.forgetParts(partsOf(key, root.born))
+    this.#change(key, next)
+  }
+
+  /** Leaves out the changed parts of a collection that has ended. The head deletes those that are stored. */
+  forgetParts(prefix: Key): void {
+    this.spend(this.#changed.size / CHANGED_PER_UNIT)
+    for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
+  }
+
+  putRoot(key: Key, root: Root): void {
+    const expiresAtWallMs = this.item(key)?.expiresAtWallMs ?? ZERO
+    this.#change(key, { value: rootToBytes(root), version: this.#state.seq, expiresAtWallMs })
+  }
+
+  putItem(key: Key, value: Uint8Array): void {
+    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: ZERO })
+  }
+
+  deleteItem(key: Key): void {
+    this.#change(key, null)
+  }
+
+  /**
+   * Reads items in byte order that begin with `prefix` and are greater than `after`. Only an empty page says
+   * that there are no more, because the store also ends a page where its values are large.
+   */
+  itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
+    for (let from = after; ; ) {
+      this.#lookAtTime()
+      const changed = [...this.#changed.keys()].filter(
+        (key) => key.startsWith(prefix) && (from === null || key > from),
+      )
+      const page = { prefix, after: from, limit: limit + changed.length }
+      const stored = inStore(() => this.#state.newestFrom(page))
+      this.spend(COST_OF_PAGE + this.#changed.size / CHANGED_PER_UNIT + COST_OF_WALKED * stored.length)
+      for (const { key, value } of stored) this.spendBytes(key.length + value.length)
+      if (changed.length === 0) return stored
+      const last = stored.at(-1)?.key ?? null
+      const items = stored.filter(({ key }) => !this.#changed.has(key))
+      for (const key of changed) {
+        const now = this.#changed.get(key) ?? null
+        // A changed item behind the last stored one belongs to a later page.
+        if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
+      }
+      if (items.length > 0 || last === null)
+        return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
+      from = last
+    }
+  }
+
+  /** The keys that commands have changed, even if a later command has taken that back. */
+  get changed(): Key[] {
+    return [...this.#changed.keys()].filter((key) => !isReserved(key))
+  }
+
+  /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
+  get mutations(): Mutation[] {
+    const mutations: Mutation[] = []
+    for (const [key, now] of this.#changed) {
+      if (now !== null) {
+        const expiry = { type: 'set', atWallMs: now.expiresAtWallMs } as const
+        mutations.push({ type: 'put', key, value: now.value, expiry })
+      } else if (this.#stored(key) !== null) mutations.push({ type: 'delete', key })
+    }
+    return mutations
+  }
+}
+
+/** Clients must not make what only commands on collections may make. */
+function refuseRoot(value: Uint8Array): void {
+  if (isRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
+}
+
+/** Passes on a plain value. @throws {ReplyError} it is the root of a collection. */
+export function plain(found: Versioned | null): Versioned | null {
+  if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
+  return found
+}

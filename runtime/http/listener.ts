@@ -1,0 +1,176 @@
+/** The http door, which shows whether a process is well, and what it is doing. */
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import { isAdmin, type Principal } from '../../protocol/access.ts'
+import type { Certificates } from '../../transport/certificates.ts'
+import { listen } from '../../transport/listen.ts'
+import { packageVersion } from '../package-version.ts'
+import type { Logins } from '../security/logins.ts'
+import type { NodeTls } from '../security/tls.ts'
+import { HttpConnections } from './connections.ts'
+
+/** Interval between searches for connections that have been silent for too long. */
+const CHECK_MS = 1000
+/** A connection without traffic for so long is closed. */
+const SILENCE_MS = 60_000
+const CONNECTIONS_MAX = 256
+/**
+ * Unanswered requests of one connection. Answers are much longer than requests, and wait in memory until they
+ * are read.
+ */
+const UNANSWERED_MAX = 8
+
+interface HttpDoorOptions {
+  readonly host: string
+  /** 0 takes a free port. */
+  readonly port: number
+  /**
+   * Default: 256. One more closes the one that has been silent for longest; one address may have half of
+   * them.
+   */
+  readonly connectionsMax?: number
+  /** The content of `/status`. The version of the program is added to it. */
+  readonly status: () => object
+  /** `/healthz`: null if the process is well. Otherwise a problem that will not go away by itself. */
+  readonly unhealthy: () => string | null
+  /** `/readyz`: null if the process does all its work. Otherwise what it waits for. */
+  readonly unready: () => string | null
+  /** `/metrics` for Prometheus. Loaded at the first request, because it needs 5 MB of memory. */
+  readonly metrics: () => Promise<MetricsPage>
+  /** Further paths, for GET only. If there are users, only admins may read them. */
+  readonly routes?: Readonly<Record<string, Route>>
+  /** Checks logins (HTTP Basic) for all but /healthz and /readyz. Default: no login is needed. */
+  readonly logins?: Pick<Logins, 'check'> | null
+  /** Lets clients in by their certificates. Default: certificates are ignored. */
+  readonly certificates?: Certificates | null
+  /** Default: null, no TLS. */
+  readonly tls?: NodeTls | null
+}
+
+interface MetricsPage {
+  readonly contentType: string
+  text(): Promise<string>
+}
+
+/** Handles a request. `query` is the part after the question mark. */
+export type Route = (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => void
+
+const REALM = { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' }
+const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
+
+export interface HttpDoor {
+  readonly port: number
+  close(): Promise<void>
+}
+
+/**
+ * Serves `GET /healthz` and `GET /readyz` (200 `ok`, or 503 and the reason), `GET /metrics` (for Prometheus)
+ * and `GET /status` (JSON). The latter two need a user if there are `logins`.
+ * @throws as `listen` does, for example `EADDRINUSE`.
+ */
+export async function openHttpDoor(options: HttpDoorOptions): Promise<HttpDoor> {
+  const connections = new HttpConnections(options.connectionsMax ?? CONNECTIONS_MAX)
+  let metrics: Promise<MetricsPage> | null = null
+  const server = createHttpServer(options.tls ?? null, (request, response) => {
+    const { socket } = request
+    const { waiting, answered } = connections.asked(socket)
+    if (waiting > UNANSWERED_MAX) return void socket.destroy()
+    response.once('close', answered)
+    // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
+    const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
+    const path = target.replace(/[?#].*$/s, '')
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return void response.writeHead(405).end('only GET\n')
+    if (path === '/healthz') return sayWhether(response, options.unhealthy())
+    if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
+    const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
+    if (route === undefined && path !== '/metrics' && path !== '/status')
+      return void response.writeHead(404, TEXT).end('try /healthz, /readyz, /metrics or /status\n')
+    const { logins = null, certificates = null } = options
+    const answer = () => {
+      if (path === '/metrics') {
+        metrics ??= options.metrics()
+        return void sendMetrics(response, metrics)
+      }
+      if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
+      route?.(request, response, new URLSearchParams(target.replace(/^[^?]*\??/s, '')))
+    }
+    const answerTo = (principal: Principal | string) => {
+      if (typeof principal === 'string') return void response.writeHead(403, TEXT).end(`${principal}\n`)
+      if (route === undefined || isAdmin(principal)) return answer()
+      response.writeHead(403, TEXT).end(`user ${principal.name} is no admin of all keys\n`)
+    }
+    if (certificates !== null) return answerTo(certificates.principalOf(socket))
+    if (logins === null) return answer()
+    void admit(request, response, logins).then((principal) => {
+      if (principal !== null) answerTo(principal)
+    })
+  })
+  server.requestTimeout = 10_000
+  server.headersTimeout = 5_000
+  // Cut off clients that do not read a long answer.
+  server.timeout = SILENCE_MS
+  server.on('connection', (socket) => connections.opened(socket))
+  const { port } = await listen(server, options, () => {})
+  return {
+    port,
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve())
+        server.closeAllConnections()
+      }),
+  }
+}
+
+function createHttpServer(tls: NodeTls | null, onRequest: RequestListener) {
+  if (tls === null) return createServer({ connectionsCheckingInterval: CHECK_MS }, onRequest)
+  const server = createTlsServer({ ...tls.serverOptions(), connectionsCheckingInterval: CHECK_MS }, onRequest)
+  tls.tend(server)
+  return server
+}
+
+/** @returns null if the request has been refused. */
+async function admit(
+  request: IncomingMessage,
+  response: ServerResponse,
+  logins: Pick<Logins, 'check'>,
+): Promise<Principal | null> {
+  const said = credentialsIn(request.headers.authorization ?? '')
+  const remote = request.socket.remoteAddress ?? ''
+  const result = said === null ? 'refused' : await logins.check({ ...said, remote, door: 'http' })
+  if (typeof result !== 'string') return result
+  if (result === 'busy')
+    response
+      .writeHead(429, { ...TEXT, 'retry-after': '1' })
+      .end('this login was not checked: try again in a second\n')
+  else response.writeHead(401, { ...TEXT, ...REALM }).end('log in as a user of this cluster\n')
+  return null
+}
+
+/** Reads HTTP Basic credentials (RFC 7617); null if there are none. */
+function credentialsIn(authorization: string): { readonly name: string; readonly password: string } | null {
+  const [, encoded] = /^Basic +([A-Za-z0-9+/=]+)$/i.exec(authorization) ?? []
+  if (encoded === undefined) return null
+  const text = Buffer.from(encoded, 'base64').toString('utf8')
+  const colon = text.indexOf(':')
+  return colon < 0 ? null : { name: text.slice(0, colon), password: text.slice(colon + 1) }
+}
+
+function sendStatus(response: ServerResponse, status: object): void {
+  response.writeHead(200, { 'content-type': 'application/json' })
+  response.end(`${JSON.stringify(status, null, 2)}\n`)
+}
+
+function sayWhether(response: ServerResponse, reason: string | null): void {
+  response.writeHead(reason === null ? 200 : 503, TEXT).end(`${reason ?? 'ok'}\n`)
+}
+
+async function sendMetrics(response: ServerResponse, loading: Promise<MetricsPage>): Promise<void> {
+  try {
+    const page = await loading
+    const text = await page.text()
+    response.writeHead(200, { 'content-type': page.contentType }).end(text)
+  } catch (error) {
+    response.writeHead(500, TEXT).end(`${(error as Error).message}\n`)
+  }
+}

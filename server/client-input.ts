@@ -1,0 +1,126 @@
+/** The requests of one native client, which wait in their order until the scheduler gives it time. */
+import type { Principal } from '../protocol/access.ts'
+import type { ClientMessage } from '../protocol/client-messages.ts'
+import type { Batch } from '../protocol/codec/batch.ts'
+import { FrameError } from '../protocol/frame.ts'
+import type { HeldBytes, Holder } from '../transport/held-bytes.ts'
+import type { Outgoing } from './outgoing.ts'
+import type { Scheduler, WorkQueue } from './scheduler.ts'
+
+/** A connection is not read further while so many bytes of its requests wait. */
+const PAUSE_BYTES = 256 * 1024
+/** Memory for a body besides its bytes; an estimate. */
+const BODY_OVERHEAD_BYTES = 256
+/** Reads of single keys in a row that run without a look at the clock, which would slow them down. */
+const SHORT_READS_MAX = 16
+
+/** A body as it has arrived, or its messages if it is decoded already. */
+export type Body = Uint8Array | Batch
+
+export interface InputServer {
+  readonly scheduler: Scheduler
+  readonly outgoing: Outgoing
+  /** Counts the waiting requests of all clients. */
+  readonly held: HeldBytes
+  /** Returns the requests of a body. @throws {FrameError} it is malformed, or this sender may not send it. */
+  open(client: string, body: Body, principal: Principal): readonly ClientMessage[]
+  handle(client: string, message: ClientMessage, principal: Principal): void
+}
+
+interface Waiting {
+  readonly body: Body
+  readonly principal: Principal
+  readonly bytes: number
+  /** Null until the body is decoded. */
+  messages: readonly ClientMessage[] | null
+  handled: number
+}
+
+export class ClientInput implements Holder {
+  readonly queue: WorkQueue
+  heldBytes = 0
+  readonly #client: string
+  readonly #server: InputServer
+  #waiting: Waiting[] = []
+  /** The index of the first body that has not been handled completely. */
+  #first = 0
+  #isPaused = false
+
+  constructor(client: string, server: InputServer) {
+    this.#client = client
+    this.#server = server
+    this.queue = server.scheduler.queue(() => this.#work())
+  }
+
+  push(body: Body, principal: Principal): void {
+    const bytes = BODY_OVERHEAD_BYTES + (body instanceof Uint8Array ? body.length : 0)
+    this.#waiting.push({ body, principal, bytes, messages: null, handled: 0 })
+    this.heldBytes += bytes
+    this.queue.run()
+    if (this.heldBytes > 0) this.#balance()
+  }
+
+  /** Forgets the requests that wait. They are lost like those that were on the way when the link broke. */
+  clear(): void {
+    this.#waiting = []
+    this.#first = 0
+    this.heldBytes = 0
+    this.#server.held.forget(this)
+  }
+
+  giveUp(reason: string): void {
+    this.clear()
+    this.#server.outgoing.carrier.refuse?.(this.#client, reason)
+  }
+
+  #work(): void {
+    try {
+      this.#handleBodies()
+    } catch (error) {
+      if (!(error instanceof FrameError)) throw error
+      return this.giveUp(error.message)
+    }
+    if (2 * this.#first >= this.#waiting.length) {
+      if (this.#waiting.length === 1)
+        this.#waiting.pop() // the usual case, which allocates nothing
+      else this.#waiting = this.#waiting.slice(this.#first)
+      this.#first = 0
+    }
+    if (this.#waiting.length > 0) this.queue.wake()
+    this.#balance()
+  }
+
+  #handleBodies(): void {
+    for (let next = this.#waiting[this.#first]; next !== undefined; next = this.#waiting[this.#first]) {
+      if (!this.#handleMessages(next)) return
+      this.#first++
+      this.heldBytes -= next.bytes
+      if (this.heldBytes === 0 || this.queue.isOver) return
+    }
+  }
+
+  /** @returns false if the slice is over before the last message. */
+  #handleMessages(waiting: Waiting): boolean {
+    const { body, principal } = waiting
+    waiting.messages ??= this.#server.open(this.#client, body, principal)
+    const { messages } = waiting
+    for (let shortReads = 0; waiting.handled < messages.length; ) {
+      const message = messages[waiting.handled++] as ClientMessage
+      this.#server.handle(this.#client, message, principal)
+      if (isShortRead(message) && ++shortReads % SHORT_READS_MAX !== 0) continue
+      if (waiting.handled < messages.length && this.queue.isOver) return false
+    }
+    return true
+  }
+
+  #balance(): void {
+    const { held, outgoing } = this.#server
+    held.look(this)
+    const isFull = this.heldBytes > PAUSE_BYTES
+    if (isFull !== this.#isPaused) outgoing.carrier.setPaused?.(this.#client, isFull)
+    this.#isPaused = isFull
+  }
+}
+
+const isShortRead = (message: ClientMessage): boolean =>
+  message.type === 'read' && message.command.type === 'get' && message.command.keys.length === 1

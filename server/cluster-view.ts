@@ -1,0 +1,139 @@
+/** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
+import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
+import type { ClusterMap, Readers, ServerRegistration } from '../protocol/cluster.ts'
+import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import { rangesHave, SLOT_COUNT, slotOf } from '../protocol/slots.ts'
+import type { Address } from '../protocol/transport.ts'
+
+export class ClusterView {
+  /** These hear the keys of all requests, because every door asks `owns` about them. */
+  readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
+  #clusterId = ''
+  readonly #readers: Readers
+  /** Whether the protocol is a chain. Only chains have a change feed, and give delegations. */
+  readonly hasChains: boolean
+  readonly #chains = new Map<ChainId, ChainConfig>()
+  readonly #addresses = new Map<ServerId, { host: string; port: number; zone: string }>()
+  /** Addresses of the Redis doors. */
+  readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
+  #map: ClusterMap | null = null
+  /** The configurations that the map shows. */
+  readonly #shown = new Map<ChainId, ChainConfig>()
+  /** Calls that wait until both chains of a move are known as they are after it. */
+  #waiting: (() => void)[] = []
+
+  constructor(readers: Readers = 'any', hasChains = false) {
+    this.#readers = readers
+    this.hasChains = hasChains
+  }
+
+  set clusterId(id: string) {
+    this.#clusterId = id
+    this.#map = null
+  }
+
+  /** Keeps the newest configuration of each chain. @returns whether this one is newer. */
+  learnConfig(config: ChainConfig): boolean {
+    const known = this.#chains.get(config.chain)
+    if (known !== undefined && known.epoch >= config.epoch) return false
+    this.#chains.set(config.chain, config)
+    this.#show()
+    return true
+  }
+
+  /**
+   * Brings the map up to date. Both configurations of a move of slots are written at once, but heard of one
+   * after the other. In between, the map shows neither, so that no slot seems to belong to nobody or to two
+   * chains.
+   */
+  #show(): void {
+    for (const config of this.#chains.values())
+      if (!this.#isHalf(config)) this.#shown.set(config.chain, config)
+    this.#map = null
+    if (!this.isBetweenMaps) for (const run of this.#waiting.splice(0)) run()
+  }
+
+  #isHalf({ moved }: ChainConfig): boolean {
+    const other = moved === undefined ? undefined : this.#chains.get(moved.with)
+    return moved !== undefined && other !== undefined && lastMoveOf(other) < moved.number
+  }
+
+  /** Whether the new owner of some slots is not known yet. */
+  get isBetweenMaps(): boolean {
+    return this.chains.some((config) => this.#isHalf(config))
+  }
+
+  /** Calls `run` once the map tells where all slots are now. */
+  afterMove(run: () => void): void {
+    this.#waiting.push(run)
+  }
+
+  /**
+   * Keeps a server's address. It outlives the registration, because no server moves while the coordinators
+   * are away.
+   */
+  learnServer(registration: ServerRegistration): boolean {
+    const { server, host, port, zone, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
+    const known = this.#addresses.get(server)
+    const door = this.#redis.get(server)
+    const sameDoor = (door?.port ?? 0) === redisPort && (door?.replicaPort ?? 0) === replicaPort
+    if (known?.host === host && known.port === port && known.zone === zone && sameDoor) return false
+    if (redisPort === 0) this.#redis.delete(server)
+    else this.#redis.set(server, { host, port: redisPort, replicaPort })
+    this.#addresses.set(server, { host, port, zone })
+    this.#map = null
+    return true
+  }
+
+  /** Whether this server has ever been registered. */
+  knows(server: ServerId): boolean {
+    return this.#addresses.has(server)
+  }
+
+  /** Returns where Redis clients reach a server; null if it has no such door. */
+  redisAddress(server: ServerId): Address | null {
+    return this.#redis.get(server) ?? null
+  }
+
+  /**
+   * Returns the port for the chains that a server follows if it also leads one; null if it has no such port.
+   */
+  redisReplicaAddress(server: ServerId): Address | null {
+    const { host = '', replicaPort = 0 } = this.#redis.get(server) ?? {}
+    return replicaPort === 0 ? null : { host, port: replicaPort }
+  }
+
+  config(chain: ChainId): ChainConfig | null {
+    return this.#chains.get(chain) ?? null
+  }
+
+  get chains(): readonly ChainConfig[] {
+    return [...this.#chains.values()]
+  }
+
+  get map(): ClusterMap {
+    this.#map ??= {
+      clusterId: this.#clusterId,
+      readers: this.#readers,
+      ...(this.hasChains && { delegates: true }),
+      chains: [...this.#shown.values()],
+      addresses: Object.fromEntries(this.#addresses),
+    }
+    return this.#map
+  }
+
+  /**
+   * Whether every key belongs to this chain, or is about to. A client with an old map may think so wrongly.
+   * The replica itself decides about slots that are on their way.
+   */
+  owns(chain: ChainId, keys: readonly Key[]): boolean {
+    const config = this.#chains.get(chain)
+    if (config === undefined) return false
+    if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)
+    const { moving } = config
+    const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
+    const [only] = ranges
+    if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
+    return keys.every((key) => rangesHave(ranges, slotOf(key)))
+  }
+}

@@ -1,0 +1,50 @@
+/** Opens a data server's http door: health, readiness, metrics, and copies of its chains. */
+import type { Logger } from 'pino'
+import type { ClusterOptions } from '../protocol/cluster.ts'
+import type { ChainId } from '../protocol/ids.ts'
+import type { Address } from '../protocol/transport.ts'
+import { type HttpDoor, openHttpDoor } from '../runtime/http/listener.ts'
+import type { LatencyHistogram } from '../runtime/latency.ts'
+import type { Guard } from '../runtime/security/guard.ts'
+import type { NodeTls } from '../runtime/security/tls.ts'
+import { backupRoute } from './backup/backup-door.ts'
+import type { DataServer } from './data-server.ts'
+import { unreadyReason } from './readiness.ts'
+import { slotUsageRoutes } from './slot-usage.ts'
+
+/** @throws if the port is taken. */
+export async function openServerHttp(options: {
+  readonly server: DataServer
+  readonly cluster: ClusterOptions
+  readonly listen: Address
+  readonly guard: Pick<Guard, 'logins' | 'certificates'>
+  readonly tls: NodeTls | null
+  readonly syncTimes: LatencyHistogram
+  readonly logger: Logger
+}): Promise<HttpDoor> {
+  const { server, cluster, listen, guard, tls, syncTimes, logger } = options
+  const unready = (status = server.status()) => unreadyReason(status)
+  const http = await openHttpDoor({
+    ...listen,
+    ...{ logins: guard.logins, certificates: guard.certificates, tls },
+    status: () => server.status(),
+    unhealthy: () => server.storageError?.message ?? null,
+    unready,
+    metrics: async () => {
+      const { serverMetrics } = await import('./metrics.ts')
+      return serverMetrics(() => {
+        const status = server.status()
+        const configurationsOf = (chain: ChainId) => server.configurationsOf(chain)
+        const certificateSeconds = tls?.secondsLeft ?? null
+        const times = { doors: server.doorTimes, syncTimes }
+        return { status, ...times, configurationsOf, unready: unready(status), certificateSeconds }
+      })
+    },
+    routes: {
+      '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
+      ...slotUsageRoutes(server),
+    },
+  })
+  server.httpPort = http.port
+  return http
+}

@@ -1,0 +1,453 @@
+/**
+ * The clean store on disk. Reads are synchronous: they look into an overlay in memory first, then into LMDB's
+ * memory map. Writes go to the overlay and are visible at once. A background batch moves them to LMDB in one
+ * transaction, with the position that they lead to. So the file always holds exactly the state at some
+ * position.
+ *
+ * A batch is on the disk before `onFlushed` names its position. After a crash or a power cut, the file is
+ * whole, but may be behind: the write-ahead log must keep everything after the last position that was named.
+ */
+import type {
+  Due,
+  ScanOptions,
+  SessionRecord,
+  SessionResults,
+  SessionUse,
+  StoredItem,
+  StoreMeta,
+} from '../../chain/clean-store.ts'
+import {
+  EMPTY_META,
+  EMPTY_POSITION,
+  firstOf,
+  isSooner,
+  SessionTable,
+  SOONEST,
+  scanStart,
+} from '../../chain/memory-store.ts'
+import { isReserved, RESERVED } from '../../protocol/collections.ts'
+import type { Versioned } from '../../protocol/commands.ts'
+import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'
+import {
+  asKey,
+  asMillis,
+  asSeq,
+  type Epoch,
+  type Key,
+  type Millis,
+  type Position,
+  type Seq,
+  type SessionId,
+} from '../../protocol/ids.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { isDiskFull } from '../../runtime/storage/disk-space.ts'
+import type { DurableStore, StoreSnapshot } from './durable-store.ts'
+import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
+import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
+import { RecentItems } from './lmdb/recent-items.ts'
+import { StoreFile } from './lmdb/store-file.ts'
+
+const NEVER = asMillis(0)
+
+type Stamp = Pick<Versioned, 'version' | 'expiresAtWallMs'>
+
+export interface LmdbStoreOptions {
+  /** A directory for this store alone, used by one process. It is created if absent. */
+  readonly path: string
+  /**
+   * The store would survive a power cut up to here, with this `memberEpoch`, so the log before it is no
+   * longer needed.
+   */
+  readonly onFlushed?: (applied: Position, memberEpoch: Epoch) => void
+  /** Hears once that a batch could not be written. Reads go on, but nothing more reaches the disk. */
+  readonly onFailure?: (error: Error) => void
+  /**
+   * A batch is cut when it is this large, has this many keys, or is this old. Batches are rare, so that a key
+   * that changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
+   * rewrites a page for nearly every key. The bound on keys limits the memory of small items.
+   * Defaults: 32 MiB, 16,384, 5 s.
+   */
+  readonly batchBytes?: number
+  readonly batchKeys?: number
+  readonly batchDelayMs?: number
+}
+
+const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
+/** Keys of moving slots come in their order, so small batches share few pages, and pause clients less. */
+const COPIED_KEYS = 2048
+const SNAPSHOT_PAGE_ITEMS_MAX = 2048
+
+/** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
+export class LmdbStore implements DurableStore {
+  readonly #options: LmdbStoreOptions
+  readonly #file: StoreFile
+  readonly #sessions = new SessionTable()
+  /** Holds no key that is in an overlay: the key's first write removes it here. */
+  readonly #recent = new RecentItems()
+  readonly #batch: typeof BATCH
+  /** Everything but `applied`, which changes with every entry. */
+  #meta: Omit<StoreMeta, 'applied'> = EMPTY_META
+  #applied: Position = EMPTY_POSITION
+  #keyCount = 0
+  hasParts = false
+  storedBytes = 0
+  #active = new Overlay()
+  /** Batches that wait to be written, the newest first. */
+  #sealed: SealedOverlay[] = []
+  #writing: Promise<void> | null = null
+  #sealCount = 0
+  #writtenCount = 0
+  #flushed = EMPTY_POSITION
+  #timer: NodeJS.Timeout | null = null
+  #immediate: NodeJS.Immediate | null = null
+  #failure: Error | null = null
+  /** Closes each open snapshot. The file must not be closed before. */
+  readonly #snapshots = new Set<() => void>()
+  #closed = false
+
+  constructor(options: LmdbStoreOptions) {
+    this.#options = options
+    this.#batch = {
+      bytes: options.batchBytes ?? BATCH.bytes,
+      keys: options.batchKeys ?? BATCH.keys,
+      delayMs: options.batchDelayMs ?? BATCH.delayMs,
+    }
+    this.#file = new StoreFile(options.path)
+    // Reads do not look beneath an overlay that was cleared, and its batch creates the file.
+    if (this.#file.exists) this.#load()
+    else this.#active.clear()
+  }
+
+  get(key: Key): Versioned | null {
+    const overlaid = this.#overlaid(key)
+    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readItem(key)
+    if (overlaid === null || overlaid.value === null) return null
+    return { value: overlaid.value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
+  }
+
+  #readItem(key: Key): Versioned | null {
+    const item = this.#file.items.get(key)
+    if (item !== null) this.#recent.add(key, item)
+    return item
+  }
+
+  scan(options: ScanOptions): StoredItem[] {
+    const layers = this.#layers()
+    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStart(options))
+    return scanLayers(layers, stored, options)
+  }
+
+  apply(entry: Entry): void {
+    let i = 0
+    for (const write of entry.writes) this.#write(write.key, write, versionOfWrite(entry, i++))
+    this.#sessions.apply(entry, this.#onSessionTouched)
+    this.#applied = { epoch: entry.epoch, seq: entry.seq }
+    this.#active.touch()
+    this.#schedule(entry.copied === undefined ? this.#batch.keys : COPIED_KEYS)
+  }
+
+  readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
+
+  putSnapshotItem(item: StoredItem): void {
+    this.#write(item.key, item, item.version)
+    this.#schedule()
+  }
+
+  putSnapshotSession(record: SessionRecord): void {
+    this.#sessions.put(record)
+    this.#active.sessions.add(record.session)
+    this.setMeta({})
+  }
+
+  clear(): void {
+    this.#active.clear()
+    this.#recent.clear()
+    this.#sessions.clear()
+    this.#keyCount = 0
+    this.setMeta({ ...EMPTY_META, memberEpoch: this.#meta.memberEpoch })
+  }
+
+  setMeta(meta: Partial<StoreMeta>): void {
+    const { applied, ...rest } = { ...this.meta, ...meta }
+    this.#meta = rest
+    this.#applied = applied
+    this.#active.touch()
+    this.#schedule()
+  }
+
+  get meta(): StoreMeta {
+    const { memberEpoch, receivingSnapshot } = this.#meta
+    return { applied: this.#applied, memberEpoch, receivingSnapshot }
+  }
+
+  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
+    const above: Overlay[] = []
+    const isNewest = ({ key }: Due) => !above.some((overlay) => overlay.items.has(key))
+    const found: Due[][] = []
+    for (const overlay of this.#layers()) {
+      found.push(firstOf(overlay.due(wallMs, from), limit, isNewest))
+      above.push(overlay)
+    }
+    if (above.at(-1)?.cleared !== true)
+      found.push(firstOf(this.#file.expiries.until(wallMs, from), limit, isNewest))
+    const due = found.flat().sort((a, b) => (isSooner(a, b) ? -1 : 1))
+    return due.slice(0, limit)
+  }
+
+  session(session: SessionId): SessionRecord | null {
+    return this.#sessions.copy(session)
+  }
+
+  results(session: SessionId): SessionResults | null {
+    return this.#sessions.results(session)
+  }
+
+  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+    return this.#sessions.after(after, limit)
+  }
+
+  get keyCount(): number {
+    return this.#keyCount
+  }
+
+  get sessionCount(): number {
+    return this.#sessions.count
+  }
+
+  sessionUse(owner?: string): SessionUse {
+    return this.#sessions.use(owner)
+  }
+
+  /** Memory held by changes that have not reached LMDB yet. It grows when the disk does not keep up. */
+  get overlayBytes(): number {
+    return this.#sealed.reduce((bytes, { overlay }) => bytes + overlay.bytes, this.#active.bytes)
+  }
+
+  /** The newest position that would survive a power cut. */
+  get flushedPosition(): Position {
+    return this.#flushed
+  }
+
+  get failure(): Error | null {
+    return this.#failure
+  }
+
+  /**
+   * Brings everything applied so far to the disk.
+   * @returns the position that would now survive a power cut: that of the call or a later one.
+   * @throws if a batch fails or has failed.
+   */
+  async flush(): Promise<Position> {
+    this.#seal()
+    const upTo = this.#sealCount
+    while (this.#writtenCount < upTo && this.#failure === null) await this.#writeSealed()
+    if (this.#failure !== null) throw this.#failure
+    return this.#flushed
+  }
+
+  /** Flushes, unless the disk has failed, and closes the file. */
+  async close(): Promise<void> {
+    if (this.#closed) return
+    this.#closed = true
+    this.#recent.close()
+    for (const end of [...this.#snapshots]) end()
+    try {
+      if (this.#failure === null) await this.flush()
+    } finally {
+      if (this.#timer !== null) clearTimeout(this.#timer)
+      if (this.#immediate !== null) clearImmediate(this.#immediate)
+      await this.#file.close()
+    }
+  }
+
+  /** @returns `undefined` if LMDB has to be asked, `null` if the key was cleared. */
+  #overlaid(key: Key): OverlaidItem | null | undefined {
+    return this.#active.items.get(key) ?? this.#overlaidBelow(key)
+  }
+
+  /** Looks beneath the active overlay. */
+  #overlaidBelow(key: Key): OverlaidItem | null | undefined {
+    if (this.#active.cleared) return null
+    for (const { overlay } of this.#sealed) {
+      const sealed = overlay.items.get(key)
+      if (sealed !== undefined) return sealed
+      if (overlay.cleared) return null
+    }
+    return undefined
+  }
+
+  /** Returns the overlays that count, newest first. */
+  #layers(): readonly Overlay[] {
+    return visibleLayers([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
+  }
+
+  #stampBelow(key: Key): Stamp | null {
+    const overlaid = this.#overlaidBelow(key)
+    if (overlaid === undefined) return this.#recent.get(key) ?? this.#file.items.stamp(key)
+    return overlaid?.value === null ? null : overlaid
+  }
+
+  /** Puts or deletes a key, unless the stored version is newer. */
+  #write(key: Key, change: Pick<Write, 'value' | 'expiresAtWallMs'>, version: Seq): void {
+    const own = this.#active.items.get(key)
+    if (own !== undefined) return this.#rewrite(key, own, change, version)
+    const stored = this.#stampBelow(key)
+    const { value } = change
+    if (stored !== null ? stored.version > version : value === null) return
+    this.#recent.forget(key)
+    if (value === null) this.#count(key, -1)
+    else if (stored === null) this.#count(key, 1)
+    this.#active.add(key, {
+      value,
+      version: value === null && stored !== null ? stored.version : version,
+      expiresAtWallMs: value === null ? NEVER : change.expiresAtWallMs,
+      beneathExpiresAtWallMs: stored?.expiresAtWallMs ?? NEVER,
+    })
+  }
+
+  #count(key: Key, by: 1 | -1): void {
+    if (isReserved(key)) this.hasParts = true
+    else this.#keyCount += by
+  }
+
+  /** Puts or deletes a key that the active overlay already has. */
+  #rewrite(
+    key: Key,
+    own: OverlaidItem,
+    { value, expiresAtWallMs }: Pick<Write, 'value' | 'expiresAtWallMs'>,
+    version: Seq,
+  ): void {
+    const absent = own.value === null
+    if (absent ? value === null : own.version > version) return
+    if (value === null) this.#count(key, -1)
+    else if (absent) this.#count(key, 1)
+    this.#active.change(key, own, {
+      value,
+      version: value === null ? own.version : version,
+      expiresAtWallMs,
+    })
+  }
+
+  /**
+   * Keeps the present state until it is closed. The overlays are sealed, so that they change no more, and
+   * LMDB keeps what lies beneath for a read transaction. Meanwhile its file cannot reuse freed pages, and
+   * grows with every write.
+   */
+  snapshot(): StoreSnapshot {
+    const applied = this.#applied
+    const keyCount = this.#keyCount
+    this.#seal()
+    void this.#writeSealed()
+    const layers = visibleLayers(this.#sealed.map(({ overlay }) => overlay))
+    const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
+    let open = true
+    const close = () => {
+      if (!open) return
+      open = false
+      this.#snapshots.delete(close)
+      reading?.done()
+    }
+    this.#snapshots.add(close)
+    return {
+      applied,
+      keyCount,
+      page: (after, bytesMax) => {
+        if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
+        const options = { prefix: asKey(''), after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+        const stored = reading === null ? null : this.#file.items.from(scanStart(options), reading)
+        return scanLayers(layers, stored, options)
+      },
+      close,
+    }
+  }
+
+  #schedule(keys = this.#batch.keys): void {
+    if (this.#failure !== null || this.#closed) return
+    const { bytes, delayMs } = this.#batch
+    if (this.#active.bytes >= bytes || this.#active.items.size >= keys) {
+      this.#seal()
+      this.#immediate ??= setImmediate(() => {
+        this.#immediate = null
+        void this.#writeSealed()
+      })
+    } else {
+      this.#timer ??= setTimeout(() => {
+        this.#timer = null
+        this.#seal()
+        void this.#writeSealed()
+      }, delayMs)
+    }
+  }
+
+  /** Cuts a batch: everything that has changed so far, with its position. */
+  #seal(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#timer = null
+    if (!this.#active.dirty) return
+    const overlay = this.#active
+    const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
+    this.#sealed.unshift({ overlay, sessions, meta: { ...this.meta, keyCount: this.#keyCount } })
+    this.#sealCount++
+    this.#active = new Overlay()
+  }
+
+  /** Writes the sealed batches one after another. It never rejects, and never runs twice at once. */
+  #writeSealed(): Promise<void> {
+    this.#writing ??= this.#writeBatches().finally(() => {
+      this.#writing = null
+    })
+    return this.#writing
+  }
+
+  async #writeBatches(): Promise<void> {
+    try {
+      for (;;) {
+        const oldest = this.#sealed.at(-1)
+        if (oldest === undefined || this.#failure !== null) return
+        await this.#file.write(oldest, () => this.#sealed.length > 1)
+        this.#onWritten(oldest.meta)
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #onWritten({ applied, memberEpoch }: StoreMeta): void {
+    this.storedBytes = this.#file.items.bytes
+    this.#sealed.pop()
+    this.#writtenCount++
+    this.#flushed = applied
+    this.#options.onFlushed?.(applied, memberEpoch)
+  }
+
+  /** Reports a failure. The overlays stay, so that reads stay right. The process should leave its chains. */
+  #fail(cause: unknown): void {
+    const { path } = this.#options
+    // LMDB reports an I/O error if the disk has room for only a part of a write.
+    const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message
+    this.#failure = new Error(`the store in ${path} cannot be written: ${why}`, { cause })
+    this.#options.onFailure?.(this.#failure)
+  }
+
+  #load(): void {
+    const meta = this.#file.readMeta()
+    if (meta === null) return
+    const { keyCount, applied, memberEpoch, receivingSnapshot } = meta
+    this.#keyCount = keyCount
+    this.storedBytes = this.#file.items.bytes
+    this.hasParts = this.scan({ prefix: RESERVED, after: null, limit: 1 }).length > 0
+    this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
+    this.#meta = { memberEpoch, receivingSnapshot }
+    for (const session of this.#file.readSessions()) this.#sessions.put(session)
+  }
+}
+
+/**
+ * Opens the store of one chain at one replica.
+ *
+ * @example
+ * const store = openLmdbStore({ path: 'data/n1/c0/store', onFlushed: (applied) => dropLogBefore(applied) })
+ * store.apply(entry)
+ * await store.flush()
+ */
+export const openLmdbStore = (options: LmdbStoreOptions): LmdbStore => new LmdbStore(options)

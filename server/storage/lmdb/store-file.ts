@@ -1,0 +1,166 @@
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { open } from 'lmdb'
+import type { SessionRecord } from '../../../chain/clean-store.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { checkRoom } from '../../../runtime/storage/disk-space.ts'
+import { FormatError } from '../../../runtime/storage/format-error.ts'
+import { convertFormat2 } from './format-2.ts'
+import { type BinaryDatabase, openBinary, type Transaction } from './ordered-table.ts'
+import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
+import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { DATABASES, PreparedWrites } from './prepared-writes.ts'
+import { decodeSession, encodeSession } from './session-codec.ts'
+import { StoredExpiries, StoredItems } from './stored-items.ts'
+import { runInWriter } from './writer-thread.ts'
+
+const FORMAT = 3
+const PAGE_BYTES = 4096
+/**
+ * This is address space, not memory. The library maps more once the file outgrows it, but each doubling of
+ * the file would leave the old map in place, and the resident size would count the same pages again.
+ */
+const MAP_BYTES = 64 * 1024 ** 3
+/** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
+const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
+const META_KEY = 'meta'
+const NEVER = asMillis(0)
+/** The names are LMDB's own. */
+const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
+const hasContent = (file: string) => (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
+const fileOptions = (path: string) =>
+  ({
+    path,
+    noSubdir: false,
+    pageSize: PAGE_BYTES,
+    mapSize: MAP_BYTES,
+    maxDbs: DATABASES.length,
+    encoding: 'binary',
+  }) as const
+
+/** @throws {FormatError} the file has a format that this version cannot read. It is left as it is. */
+function openFile(path: string) {
+  const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
+  try {
+    const state = openBinary(root, 'state')
+    const meta = metaIn(state)
+    if (meta?.format === 2) convertFormat2(root, (writes) => putMeta({ ...meta, format: FORMAT }, writes))
+    else if (meta !== null && meta.format !== FORMAT)
+      throw new FormatError(`the store in ${path}`, meta.format, `formats 2 and ${FORMAT}`)
+    const sessions = openBinary(root, 'sessions')
+    return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
+  } catch (error) {
+    void root.close()
+    throw error
+  }
+}
+
+type StoredMeta = OverlayMeta & { readonly format: number }
+
+function metaIn(state: BinaryDatabase): StoredMeta | null {
+  const bytes = state.get(META_KEY)
+  return bytes === undefined ? null : (JSON.parse(Buffer.from(bytes).toString()) as StoredMeta)
+}
+
+const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
+  writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
+
+/** The LMDB file of one store: items, expiries, client sessions, and the position that they stand for. */
+export class StoreFile {
+  readonly #path: string
+  #opened: ReturnType<typeof openFile> | null = null
+
+  /**
+   * Opens the file if there is one. Otherwise the first `write` creates it, in the writing thread: that takes
+   * several syncs, and clients of the server's other chains would wait for them.
+   *
+   * @param path - a directory of its own.
+   */
+  constructor(path: string) {
+    this.#path = path
+    fs.mkdirSync(path, { recursive: true })
+    if (!hasContent(join(path, DATA_FILE)) || !hasContent(join(path, LOCK_FILE))) checkRoom(path)
+    if (hasContent(join(path, DATA_FILE))) this.#opened = openFile(path)
+  }
+
+  /** Nothing may be read while the file does not exist. */
+  get exists(): boolean {
+    return this.#opened !== null
+  }
+
+  get items(): StoredItems {
+    return this.#file.items
+  }
+
+  get expiries(): StoredExpiries {
+    return this.#file.expiries
+  }
+
+  get #file(): ReturnType<typeof openFile> {
+    if (this.#opened === null) throw new Error(`the store in ${this.#path} is read before it has a file`)
+    return this.#opened
+  }
+
+  /** Returns null where no batch has been written yet. */
+  readMeta(): OverlayMeta | null {
+    return metaIn(this.#file.state)
+  }
+
+  *readSessions(): Generator<SessionRecord, void> {
+    for (const { value } of this.#file.sessions.getRange({ start: '' })) yield decodeSession(value)
+  }
+
+  /** Lets `items` be read as they are now, whatever is written meanwhile. The caller ends it with `done`. */
+  beginReading(): Transaction {
+    return this.#file.root.useReadTransaction()
+  }
+
+  /**
+   * Writes a batch in one transaction. When this resolves, reads see it, and it would survive a power cut.
+   *
+   * @param isUrgent - whether further batches wait. Otherwise it is encoded over several turns, so that
+   * requests are answered meanwhile.
+   */
+  async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
+    await runInWriter(async () => {
+      const chunks = await prepared(batch, isUrgent)
+      if (!this.exists) checkRoom(this.#path)
+      return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
+    })
+    this.#opened ??= openFile(this.#path)
+    this.#opened.root.resetReadTxn() // otherwise a read could still see the state before the commit
+  }
+
+  async close(): Promise<void> {
+    await runInWriter(async () => ({ type: 'close', file: fileOptions(this.#path) }))
+    await this.#opened?.root.close()
+  }
+}
+
+async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: () => boolean) {
+  const writes = new PreparedWrites()
+  let [keys, bytes] = [0, 0]
+  for (const [key, item] of overlay.items) {
+    prepareItem(key, item, writes)
+    bytes += key.length + (item.value?.length ?? 0)
+    if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
+    keys = bytes = 0
+    await nextTurn()
+  }
+  for (const [session, record] of sessions) {
+    if (record === null) writes.remove('sessions', orderedNumber(session))
+    else writes.put('sessions', orderedNumber(session), encodeSession(record))
+  }
+  putMeta({ format: FORMAT, ...meta }, writes)
+  return writes.end()
+}
+
+function prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {
+  const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
+  const at = value === null ? NEVER : expiresAtWallMs
+  if (value === null) StoredItems.remove(key, writes)
+  else StoredItems.put(key, { value, version, expiresAtWallMs }, writes)
+  if (beneath !== NEVER && beneath !== at) StoredExpiries.remove(key, beneath, writes)
+  if (at !== NEVER && at !== beneath) StoredExpiries.put(key, at, writes)
+}

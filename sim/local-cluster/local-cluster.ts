@@ -1,0 +1,400 @@
+/** Runs a whole cluster as child processes on loopback, for the demo, the tests and the benchmarks. */
+
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ReplicaStatus } from '../../chain/configuration.ts'
+import { chainIds } from '../../coordinator/manager/placement.ts'
+import { addressText, hostText } from '../../protocol/address.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { Durability, Replication } from '../../protocol/cluster.ts'
+import { NODE_ARGS } from '../../runtime/node-args.ts'
+import { memberAuthorization } from '../../runtime/security/basic-authorization.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { closeToOthers } from '../../runtime/storage/private-files.ts'
+import { freePorts } from './free-ports.ts'
+import { LocalProcess } from './local-process.ts'
+
+/** The host on which a process runs, as the others and the parent dial it. */
+export interface LocalSite {
+  readonly host: string
+  /** The command that starts the program there (see `LocalProcess`). */
+  readonly launcher: readonly string[]
+}
+
+export interface LocalClusterOptions {
+  /** Holds data and logs of every process. It is created if absent. */
+  readonly directory: string
+  /** The `catenary` program. */
+  readonly entry: string
+  readonly coordinators?: number
+  /**
+   * An ensemble that runs already, such as Apache ZooKeeper. Instead of coordinators, one manager `manager-1`
+   * is started.
+   */
+  readonly ensemble?: { readonly addresses: readonly string[]; readonly tickMs: number }
+  /** Puts each data server into a zone that has its name. Default: false. */
+  readonly ownZones?: boolean
+  readonly servers?: number
+  readonly chains?: number
+  readonly replication?: number
+  /** The replication protocol. Default: craq. */
+  readonly protocol?: Replication
+  readonly durability?: Durability
+  /**
+   * `tcp` or `nats://host:port`. It carries all messages between servers, coordinators and native clients.
+   */
+  readonly transport?: string
+  /**
+   * The session timeout of the managers, and of the servers of a new cluster. On an existing directory the
+   * servers keep the stored setting, which `catenary settings` changes. Default: 2000.
+   */
+  readonly sessionTimeoutMs?: number
+  readonly logLevel?: string
+  /** Whether servers have a Redis door, and whether it answers for others. Default: none. */
+  readonly redis?: 'cluster' | 'proxy'
+  /** Options that every process gets as `CATENARY_...` variables. Default: none. */
+  readonly env?: Readonly<Record<string, string>>
+  /**
+   * The cluster's secret, written to `secretFile` among the data. Default: none, and nobody has to prove who
+   * he is.
+   */
+  readonly secret?: string
+  /** Default: all of them on 127.0.0.1. */
+  readonly site?: (name: string) => LocalSite
+}
+
+export interface ServerStatus {
+  readonly server: string
+  readonly clusterId: string
+  readonly otherCluster: string | null
+  readonly incarnation: number
+  readonly leaseMs: number
+  readonly storage: string
+  readonly residentBytes: number
+  /** Counts what it has sent to other servers, and synced, since it started. */
+  readonly traffic: { readonly messages: number; readonly bytes: number; readonly syncs: number }
+  readonly replicas: readonly ReplicaStatus[]
+  readonly configurations: readonly ChainConfig[]
+}
+
+export interface CoordinatorStatus {
+  readonly member: string
+  readonly role: string
+  readonly term: number
+  readonly leader: string | null
+  readonly manager: { readonly leads: boolean } | null
+  readonly [more: string]: unknown
+}
+
+interface Ports {
+  readonly main: number
+  readonly http: number
+  readonly redis: number
+  /** The port on which other coordinators reach this one. */
+  readonly peer: number
+}
+
+const SECRET_FILE = 'cluster.secret'
+const LOOPBACK: LocalSite = { host: '127.0.0.1', launcher: [] }
+
+export class LocalCluster {
+  readonly options: LocalClusterOptions
+  readonly coordinators: readonly LocalProcess[]
+  /** Managers of an ensemble that has none of its own. */
+  readonly managers: readonly LocalProcess[]
+  readonly servers: readonly LocalProcess[]
+  readonly coordinatorAddresses: readonly string[]
+  readonly #ports: ReadonlyMap<string, Ports>
+  /** Null: the cluster has none. */
+  readonly secret: ClusterSecret | null
+
+  constructor(
+    options: LocalClusterOptions,
+    parts: {
+      coordinators: LocalProcess[]
+      managers: LocalProcess[]
+      servers: LocalProcess[]
+      ports: Map<string, Ports>
+    },
+  ) {
+    this.options = options
+    this.coordinators = parts.coordinators
+    this.managers = parts.managers
+    this.servers = parts.servers
+    this.#ports = parts.ports
+    const { secret } = options
+    this.secret = secret === undefined ? null : new ClusterSecret(Buffer.from(secret))
+    this.coordinatorAddresses =
+      options.ensemble?.addresses ?? parts.coordinators.map(({ name }) => this.address(name))
+  }
+
+  get processes(): readonly LocalProcess[] {
+    return [...this.coordinators, ...this.managers, ...this.servers]
+  }
+
+  /** The servers as `connect` takes them: addresses over tcp, names over nats. */
+  get clientServers(): string[] {
+    const tcp = (this.options.transport ?? 'tcp') === 'tcp'
+    return this.servers.map(({ name }) => (tcp ? this.address(name) : name))
+  }
+
+  host(name: string): string {
+    return (this.options.site?.(name) ?? LOOPBACK).host
+  }
+
+  /** Returns `host:port` for clients: a server's native port, or a coordinator's ZooKeeper port. */
+  address(name: string): string {
+    return addressText({ host: this.host(name), port: this.port(name) })
+  }
+
+  port(name: string): number {
+    return this.#ports.get(name)?.main ?? 0
+  }
+
+  httpPort(name: string): number {
+    return this.#ports.get(name)?.http ?? 0
+  }
+
+  redisPort(name: string): number {
+    return this.#ports.get(name)?.redis ?? 0
+  }
+
+  process(name: string): LocalProcess {
+    const found = this.processes.find((process) => process.name === name)
+    if (found === undefined) throw new Error(`no process is named ${name}`)
+    return found
+  }
+
+  peerPort(name: string): number {
+    return this.#ports.get(name)?.peer ?? 0
+  }
+
+  async #status<Status>(name: string): Promise<Status | null> {
+    try {
+      const response = await fetch(
+        `http://${addressText({ host: this.host(name), port: this.httpPort(name) })}/status`,
+        {
+          headers: this.secret === null ? {} : { authorization: memberAuthorization(this.secret) },
+          signal: AbortSignal.timeout(2000),
+        },
+      )
+      return (await response.json()) as Status
+    } catch {
+      return null
+    }
+  }
+
+  serverStatus(name: string): Promise<ServerStatus | null> {
+    return this.#status<ServerStatus>(name)
+  }
+
+  coordinatorStatus(name: string): Promise<CoordinatorStatus | null> {
+    return this.#status<CoordinatorStatus>(name)
+  }
+
+  /** Returns the name of the Raft leader; null while there is none. */
+  async leader(): Promise<string | null> {
+    for (const { name, isAwake } of this.coordinators) {
+      if (!isAwake) continue
+      const status = await this.coordinatorStatus(name)
+      if (status?.role === 'leader') return name
+    }
+    return null
+  }
+
+  /** Returns the name of the coordinator whose manager is in office; null while there is none. */
+  async manager(): Promise<string | null> {
+    for (const { name, isAwake } of this.coordinators)
+      if (isAwake && (await this.coordinatorStatus(name))?.manager?.leads) return name
+    return null
+  }
+
+  #serverStatuses(): Promise<(ServerStatus | null)[]> {
+    return Promise.all(
+      this.servers.filter(({ isAwake }) => isAwake).map(({ name }) => this.serverStatus(name)),
+    )
+  }
+
+  /** Returns the chains that the cluster has now, as far as running servers know them. */
+  async configurations(): Promise<ChainConfig[]> {
+    return [...newestConfigurations(await this.#serverStatuses()).values()].filter(({ removed }) => !removed)
+  }
+
+  /** Returns the status of a chain from its running member with the newest epoch. */
+  async chain(chain = 'c0'): Promise<ReplicaStatus | null> {
+    const statuses = await this.#serverStatuses()
+    const views = statuses.flatMap(
+      (status) => status?.replicas.filter((replica) => replica.chain === chain) ?? [],
+    )
+    return views.reduce<ReplicaStatus | null>(
+      (best, view) => (best === null || view.epoch > best.epoch ? view : best),
+      null,
+    )
+  }
+
+  /** Whether every chain has `members` serving members, and all of these agree on the epoch and serve. */
+  async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
+    const statuses = await this.#serverStatuses()
+    const known = newestConfigurations(statuses)
+    for (const chain of new Set([...chainIds(this.options.chains ?? 1), ...known.keys()])) {
+      if (known.get(chain)?.removed) continue
+      const replicas = statuses.flatMap((status) => status?.replicas.filter((r) => r.chain === chain) ?? [])
+      const epoch = Math.max(0, ...replicas.map((replica) => replica.epoch))
+      const newest = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
+      const config = newest[0]
+      if (config === undefined || config.members.length !== members || newest.length !== members) return false
+      if (!config.members.every((member) => member.serving) || config.joining !== null) return false
+    }
+    return true
+  }
+
+  async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
+    const { timeoutMs = 90_000 } = options
+    const deadline = Date.now() + timeoutMs
+    while (!(await this.isWhole(options.members))) {
+      if (Date.now() > deadline)
+        throw new Error(`the cluster is not whole after ${timeoutMs} ms; logs are in ${this.logDirectory}`)
+      await sleep(50)
+    }
+  }
+
+  /** Null: the cluster has none. */
+  get secretFile(): string | null {
+    return this.options.secret === undefined ? null : join(this.options.directory, SECRET_FILE)
+  }
+
+  get logDirectory(): string {
+    return join(this.options.directory, 'logs')
+  }
+
+  /** Kills a process and removes its data, as if its disk were lost. */
+  async wipe(name: string): Promise<void> {
+    await this.process(name).kill()
+    rmSync(this.dataDirectory(name), { recursive: true, force: true })
+  }
+
+  dataDirectory(name: string): string {
+    return join(this.options.directory, name)
+  }
+
+  /** Stops everything cleanly. Servers come first, so that they can close their sessions. */
+  async stop(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.stop()))
+    await Promise.all([...this.coordinators, ...this.managers].map((process) => process.stop()))
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.processes.map((process) => process.kill()))
+  }
+}
+
+function newestConfigurations(statuses: readonly (ServerStatus | null)[]): Map<string, ChainConfig> {
+  const all = statuses.flatMap((status) => status?.configurations ?? [])
+  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
+}
+
+/** Chooses ports, directories and commands. Starts nothing yet. */
+export async function layOutCluster(options: LocalClusterOptions): Promise<LocalCluster> {
+  const { directory, entry, sessionTimeoutMs = 2000, logLevel = 'info' } = options
+  const names = {
+    coordinators: Array.from(
+      { length: options.ensemble ? 0 : (options.coordinators ?? 3) },
+      (_, i) => `coordinator-${i + 1}`,
+    ),
+    servers: Array.from({ length: options.servers ?? 3 }, (_, i) => `n${i + 1}`),
+  }
+  const logs = join(directory, 'logs')
+  mkdirSync(logs, { recursive: true, mode: 0o700 })
+  closeToOthers(logs)
+  const free = await freePorts((names.coordinators.length + names.servers.length) * 4)
+  const take = () => free.pop() ?? 0
+  const ports = new Map(
+    [...names.coordinators, ...names.servers].map((name) => [
+      name,
+      { main: take(), http: take(), redis: take(), peer: take() },
+    ]),
+  )
+  const port = (name: string) => ports.get(name)?.main ?? 0
+  const site = options.site ?? (() => LOOPBACK)
+  const ensemble = names.coordinators
+    .map((name) => `${name}=${hostText(site(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
+    .join(',')
+  const addresses =
+    options.ensemble?.addresses ??
+    names.coordinators.map((name) => addressText({ host: site(name).host, port: port(name) }))
+  const client = addresses.join(',')
+  const env = environmentOf(options)
+  const shape = shapeArguments(options, sessionTimeoutMs)
+  const make = (name: string, kind: keyof typeof NODE_ARGS, args: string[]) =>
+    new LocalProcess({
+      name,
+      entry,
+      launcher: site(name).launcher,
+      args: [kind, ...args, '--log-level', logLevel],
+      nodeArgs: NODE_ARGS[kind],
+      env,
+      logFile: join(logs, `${name}.log`),
+    })
+  const coordinators = names.coordinators.map((name) =>
+    make(name, 'coordinator', [
+      ...['--id', name, '--data', join(directory, name), '--members', ensemble],
+      ...['--http-port', String(ports.get(name)?.http), ...shape],
+    ]),
+  )
+  const managers =
+    options.ensemble === undefined
+      ? []
+      : [make('manager-1', 'manager', ['--name', 'manager-1', '--coordinator', client, ...shape])]
+  const servers = names.servers.map((name) =>
+    make(name, 'server', [
+      ...['--id', name, '--data', join(directory, name), '--port', String(port(name))],
+      ...['--host', site(name).host],
+      ...['--http-port', String(ports.get(name)?.http), '--coordinator', client],
+      ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
+      // These servers need no separate port for each other.
+      ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
+      ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
+      ...(options.ownZones ? ['--zone', name] : []),
+      ...['--coordinator-tick', String(options.ensemble?.tickMs ?? 0)],
+    ]),
+  )
+  return new LocalCluster(options, { coordinators, managers, servers, ports })
+}
+
+/** The arguments by which the first manager shapes a new cluster. */
+const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number): string[] => [
+  ...['--chains', String(options.chains ?? 1), '--replicas', String(options.replication ?? 3)],
+  ...['--replication', options.protocol ?? 'craq', '--durability', options.durability ?? 'sync'],
+  ...['--session-timeout', String(sessionTimeoutMs)],
+]
+
+/**
+ * Writes the secret's file, and returns the environment of all processes. Other users of the machine can see
+ * a command line, but not the credentials in an environment.
+ */
+function environmentOf(options: LocalClusterOptions) {
+  const { directory, transport = 'tcp' } = options
+  const secretFile = join(directory, SECRET_FILE)
+  if (options.secret !== undefined) writeFileSync(secretFile, options.secret, { mode: 0o600 })
+  return {
+    ...options.env,
+    CATENARY_TRANSPORT: transport,
+    ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
+    // The caller chose these places, and so also who can reach them.
+    ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
+  }
+}
+
+/** Starts every process and waits until each chain serves with all its members. */
+export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
+  const cluster = await layOutCluster(options)
+  try {
+    for (const process of cluster.processes) process.start()
+    await cluster.untilWhole()
+    return cluster
+  } catch (error) {
+    await cluster.kill()
+    throw error
+  }
+}

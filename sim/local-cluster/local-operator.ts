@@ -1,0 +1,88 @@
+/** Gives orders to the manager of a local cluster, for the demo, the torture and the comparison. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { SlotOrder } from '../../coordinator/manager/view.ts'
+import { orderChains, slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
+import { readChain } from '../../coordinator/manager-process/chain-znode.ts'
+import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import { servingMembers } from '../../protocol/chain-config.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
+import { treeAccess } from '../../runtime/security/tree-access.ts'
+import type { LocalCluster } from './local-cluster.ts'
+
+const AGAIN_MS = 500
+/** More frequent questions would take a noticeable share of a small machine from the cluster. */
+const LOOK_EVERY_MS = 200
+const PATIENCE_MS = 120_000
+
+export class LocalOperator {
+  readonly #client: CoordinatorClient
+
+  constructor({ coordinatorAddresses: servers, secret }: LocalCluster) {
+    this.#client = coordinator({ servers, renewExpired: true, ...treeAccess(secret) })
+  }
+
+  async scaleReplicas(replicationFactor: number): Promise<void> {
+    await this.#insist(() => changeCluster(this.#client, () => ({ replicationFactor })))
+  }
+
+  /** Returns the chains that the cluster is to have. */
+  scaleChains(count: number): Promise<ChainId[]> {
+    return this.#insist(() => orderChains(this.#client, count))
+  }
+
+  async moveSlots(order: Omit<SlotOrder, 'name'>): Promise<void> {
+    await this.#insist(() => this.#client.multi([slotOrderStep(order)]))
+  }
+
+  async rebalance(): Promise<void> {
+    await this.#insist(() => this.#client.ensurePath(BALANCE_ORDER_PATH))
+  }
+
+  /** Waits until the manager has carried out all orders to move slots. */
+  untilSlotsRest(): Promise<void> {
+    return this.#until(
+      'slots are still moving',
+      async () => (await this.#client.getChildren(PATHS.slotOrders)).length === 0,
+    )
+  }
+
+  /** Waits until the manager has removed all other chains. */
+  untilChains(count: number): Promise<void> {
+    return this.#until(`the cluster does not have ${count} chains`, async () => {
+      const names = await this.#client.getChildren(PATHS.chains)
+      const znodes = await Promise.all(names.map((chain) => readChain(this.#client, chain)))
+      return znodes.filter((znode) => znode?.config?.removed !== true).length === count
+    })
+  }
+
+  untilMembers(chain: string, count: number): Promise<void> {
+    return this.#until(`${chain} does not have ${count} members`, async () => {
+      const config = (await readChain(this.#client, chain))?.config
+      return config != null && servingMembers(config).length === count
+    })
+  }
+
+  async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
+    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(LOOK_EVERY_MS))
+      if (await this.#insist(holds)) return
+    throw new Error(`${problem} after ${PATIENCE_MS} ms`)
+  }
+
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+
+  /** Tries again while the coordinators are away. */
+  async #insist<Result>(order: () => Promise<Result>): Promise<Result> {
+    for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
+      try {
+        return await order()
+      } catch (error) {
+        if (!isCoordinatorError(error) || error.code === 'CLOSED' || performance.now() > endMs) throw error
+      }
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { CLUSTER } from '../support/cluster-options.ts'
+import { TinyCoordinator } from './tiny-coordinator.ts'
+
+let zk: TinyCoordinator
+let client: CoordinatorClient
+
+beforeEach(async () => {
+  zk = new TinyCoordinator()
+  await zk.start()
+  client = coordinator({ servers: zk.address })
+  await client.ensurePath('/catenary')
+})
+afterEach(async () => {
+  await client.close()
+  await zk.stop()
+})
+
+/** The options in the tree, after a recovery from servers that remember `kept`. */
+async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<unknown> {
+  await client.create('/catenary/cluster', JSON.stringify(there))
+  await writeTree(client, await readOldTree(client), { options: kept, configurations: [] })
+  return JSON.parse(zk.text('/catenary/cluster') ?? '')
+}
+
+test('coordinators that were set back learn again what an operator had changed last', async () => {
+  const there = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
+  const kept = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
+  // The tree stays the same one, and its generation with it.
+  expect(await recovered(there, kept)).toEqual({ ...kept, generation: 2 })
+})
+
+test('coordinators that know a newer change keep it', async () => {
+  const there = { ...CLUSTER, replicationFactor: 5, revision: 4 }
+  expect(await recovered(there, { ...CLUSTER, revision: 1, generation: 1 })).toEqual(there)
+})

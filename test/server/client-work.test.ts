@@ -1,0 +1,164 @@
+/** Native requests share the event loop, also when they run later than they arrive. Work is counted here. */
+import { expect, onTestFinished, test } from 'vitest'
+import { ANYBODY } from '../../protocol/access.ts'
+import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import { encodeClientBodies } from '../../protocol/codec/client-codec.ts'
+import { STRONG_READ } from '../../protocol/commands.ts'
+import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../protocol/ids.ts'
+import { DataServer } from '../../server/data-server.ts'
+import { portsWithoutDisk } from '../support/solo-server.ts'
+
+const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
+const SCRIPT_MS = 70
+const unexpected = (error: unknown) => {
+  throw error
+}
+
+const script = (call: number, bytes = 1) =>
+  ({ type: 'call', keys: [key], procedure: new Uint8Array(bytes).fill(call) }) as const
+const writing = (call: number, bytes = 1): ClientMessage => ({
+  type: 'write',
+  call,
+  chain,
+  identity: null,
+  command: script(call, bytes),
+})
+const reading = (call: number): ClientMessage => ({
+  type: 'read',
+  call,
+  chain,
+  command: script(call),
+  options: STRONG_READ,
+})
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
+const oneInEach = (count: number) => numbers(count).map((i) => [i])
+
+/** Starts a chain of one server, whose procedures take as long as the longest script. */
+async function startServer() {
+  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0 }
+  const ends: (() => void)[] = []
+  const ran: number[] = []
+  const heard: [string, ServerMessage['type']][] = []
+  const links: string[] = []
+  const server = new DataServer(
+    {
+      id,
+      incarnation,
+      clusterId: 'c',
+      fsync: 'never',
+      onReport: () => {},
+      onStorageFailed: unexpected,
+      procedures: ({ procedure }) => {
+        clock.ms += SCRIPT_MS
+        ran.push(procedure[0] ?? -1)
+        return { writes: [], reply: new Uint8Array(0) }
+      },
+    },
+    { ...portsWithoutDisk(unexpected), clock, atTurnEnd: (end) => ends.push(end) },
+  )
+  onTestFinished(() => server.stop())
+  server.listen(
+    {
+      toClient: (to, messages) => messages.every(({ type }) => heard.push([to, type])),
+      setPaused: (client, isPaused) => links.push(`${client} ${isPaused ? 'paused' : 'resumed'}`),
+      refuse: (client) => links.push(`${client} refused`),
+      toServer() {},
+      flush() {},
+      setAddress() {},
+      close: async () => {},
+    },
+    null,
+  )
+  server.renewLease(Number.MAX_SAFE_INTEGER)
+  const members = [{ server: id, incarnation, serving: true, leaving: false }]
+  const configure = (epoch: number, more: object = {}) =>
+    server.learnConfig({ chain, epoch: asEpoch(epoch), members, joining: null, slots: [[0, 16383]], ...more })
+  /** Ends one iteration of the event loop. @returns the procedures that have run in it. */
+  const iterate = () => {
+    for (const end of ends.splice(0)) end()
+    return ran.splice(0)
+  }
+  const iterateToEnd = () =>
+    numbers(200)
+      .map(iterate)
+      .filter(({ length }) => length > 0)
+  const send = (client: string, messages: readonly ClientMessage[]) => {
+    for (const body of encodeClientBodies(messages)) server.incoming.onBody(client, body, ANYBODY)
+  }
+  await configure(1)
+  iterate()
+  return { server, configure, send, iterate, iterateToEnd, heard, links }
+}
+
+test('30 scripts in one frame run one in each iteration, in their order', async () => {
+  const { send, iterateToEnd } = await startServer()
+  send(
+    'a',
+    numbers(30).map((call) => writing(call)),
+  )
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('30 scripts of 30 clients run one in each iteration', async () => {
+  const { send, iterateToEnd } = await startServer()
+  for (const call of numbers(30)) send(`client${call}`, [writing(call)])
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('another client is answered before the next script runs', async () => {
+  const { send, iterate, heard } = await startServer()
+  send('b', [{ type: 'map-request', call: 0 }])
+  send('a', numbers(30).map(reading))
+  expect(iterate()).toEqual([0])
+  send('b', [{ type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ }])
+  expect(iterate()).toEqual([])
+  expect(heard.at(-1)).toEqual(['b', 'read-reply'])
+})
+
+test('reads that have waited for one barrier are not answered all at once', async () => {
+  const { server, send, iterateToEnd } = await startServer()
+  server.dropLease('stays admitted')
+  send('a', numbers(30).map(reading))
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('a read that waits for its turn is not answered by a replica that has lost its place', async () => {
+  const { server, send, iterate, iterateToEnd, heard } = await startServer()
+  server.dropLease('stays admitted')
+  send('a', numbers(3).map(reading))
+  expect([iterate(), iterate()].flat()).toEqual([0])
+  server.loseSession()
+  expect(iterateToEnd()).toEqual([])
+  expect(heard.map(([, type]) => type)).toEqual(['read-reply', 'failed', 'failed'])
+})
+
+test('writes that a new epoch releases run one at a time, and before newer ones', async () => {
+  const { configure, send, iterate, iterateToEnd } = await startServer()
+  await configure(2, { yielding: true })
+  send(
+    'a',
+    numbers(29).map((call) => writing(call)),
+  )
+  expect(iterate()).toEqual([])
+  await configure(3)
+  send('a', [writing(29)])
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('a client with many waiting requests is not read until they have run', async () => {
+  const { send, iterateToEnd, links } = await startServer()
+  for (const call of numbers(10)) send('a', [writing(call, 64 * 1024)])
+  expect(links).toEqual(['a paused'])
+  expect(iterateToEnd()).toEqual(oneInEach(10))
+  expect(links).toEqual(['a paused', 'a resumed'])
+})
+
+test('if a client cannot be held back, its link is broken before its requests fill the memory', async () => {
+  const { server, send, iterateToEnd, links } = await startServer()
+  send('a', [writing(0)])
+  send('b', [writing(1)])
+  const [body = new Uint8Array(0)] = encodeClientBodies([writing(2, 8 * 1024 * 1024)])
+  for (const _ of numbers(32)) server.incoming.onBody('a', body, ANYBODY)
+  expect(links).toContain('a refused')
+  expect(iterateToEnd()).toEqual(oneInEach(2))
+})

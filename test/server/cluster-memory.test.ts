@@ -1,0 +1,69 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import { ClusterMemory } from '../../server/cluster-memory.ts'
+
+const OPTIONS: ClusterOptions = {
+  clusterId: 'blue',
+  chainCount: 2,
+  replicationFactor: 3,
+  durability: 'interval',
+  replication: 'craq',
+  sessionTimeoutMs: 2000,
+}
+
+const config = (chain: string, epoch: number): ChainConfig => ({
+  chain: asChainId(chain),
+  epoch: asEpoch(epoch),
+  members: [{ server: asServerId('n1'), incarnation: asIncarnation(7), serving: true, leaving: false }],
+  joining: null,
+  slots: [[0, 16_383]],
+})
+
+let directory = ''
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'catenary-memory-'))
+})
+afterEach(() => rmSync(directory, { recursive: true, force: true }))
+
+test('a restarted server remembers the options of its cluster and the newest configuration of each chain', () => {
+  const first = new ClusterMemory(directory)
+  expect([first.options, first.configurations, first.delegated]).toEqual([null, [], false])
+  first.learnOptions(OPTIONS)
+  first.learn(config('c0', 4))
+  first.learn(config('c1', 1))
+  first.learn(config('c0', 3))
+  first.learnDelegated()
+  const next = new ClusterMemory(directory)
+  expect(next.delegated).toBe(true)
+  expect(next.options).toEqual(OPTIONS)
+  expect([...next.configurations].sort((a, b) => (a.chain < b.chain ? -1 : 1))).toEqual([
+    config('c0', 4),
+    config('c1', 1),
+  ])
+})
+
+test('configurations of any length replace each other', () => {
+  const memory = new ClusterMemory(directory)
+  const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
+  // Those of up to 49 ranges fit into one sector, and are written in place.
+  for (const [epoch, count] of [1, 30, 2, 49, 50, 49, 500, 3, 0].entries()) {
+    const next = { ...config('c0', epoch + 1), slots: ranges(count) }
+    memory.learn(next)
+    expect(new ClusterMemory(directory).configurations).toEqual([next])
+  }
+})
+
+test('what cannot be read is not remembered, and is learnt anew', () => {
+  new ClusterMemory(directory).learn(config('c0', 4))
+  writeFileSync(join(directory, 'configurations', 'c0.json'), '{"chain":"c0","ep')
+  writeFileSync(join(directory, 'cluster.json'), 'x')
+  const memory = new ClusterMemory(directory)
+  expect([memory.options, memory.configurations]).toEqual([null, []])
+  memory.learn(config('c0', 5))
+  expect(new ClusterMemory(directory).configurations).toEqual([config('c0', 5)])
+})

@@ -1,0 +1,86 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { expect, test } from 'vitest'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
+import { openDataServer } from '../../server/open-data-server.ts'
+import { unreadyReason } from '../../server/readiness.ts'
+import { builtEntry } from '../support/cluster.ts'
+
+const MIB = 1024 * 1024
+
+test('a server without room refuses a chain, says so, and is no spare; with room it takes the next one', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'catenary-full-'))
+  const data = openDataDirectory({ path, kind: 'server', id: 'n4' })
+  const incarnation = data.nextIncarnation()
+  const reports: ReplicaReport[] = []
+  let freeBytes = 10 * MIB
+  const server = await openDataServer({
+    ...{ id: asServerId('n4'), data, incarnation, clusterId: 'blue', clusterName: 'catenary' },
+    ...{ listen: { host: '127.0.0.1', port: 0 }, transport: 'tcp', fsync: 'never' },
+    ...{ logger: pino({ level: 'silent' }), onStorageFailed: () => {} },
+    disk: () => ({ freeBytes, reserveBytes: 64 * MIB }),
+    onReport: (_, report) => reports.push(report),
+  })
+  const config = (epoch: number): ChainConfig => ({
+    ...{ chain: asChainId('c0'), epoch: asEpoch(epoch), slots: [[0, 16_383]] },
+    members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
+    joining: { server: asServerId('n4'), incarnation },
+  })
+  try {
+    server.renewLease(Number.MAX_SAFE_INTEGER)
+    await server.learnConfig(config(3))
+    expect(reports).toMatchObject([{ server: 'n4', epoch: 3, state: 'failed' }])
+    expect(server.status()).toMatchObject({ isFull: true, disk: { freeBytes }, storage: 'ok', replicas: [] })
+    expect(unreadyReason(server.status())).toBe('its disk is full: no chain can use it')
+    freeBytes = 100 * MIB
+    expect(unreadyReason(server.status())).toBeNull()
+    await server.learnConfig(config(4))
+    expect(server.status().replicas).toMatchObject([{ chain: 'c0', role: 'joining' }])
+  } finally {
+    await server.stop()
+    data.close()
+    rmSync(path, { recursive: true, force: true })
+  }
+})
+
+/** A file system of its own, of this size; null where this machine does not let us mount one. */
+function smallDisk(size: string): string | null {
+  const path = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
+  try {
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', path], { stdio: 'ignore' })
+    return path
+  } catch {
+    rmSync(path, { recursive: true, force: true })
+    return null
+  }
+}
+
+test('a store is not created on a disk that is full: LMDB would end the process by a signal', async (context) => {
+  const store = new URL('../runtime/storage/lmdb-store.js', `file://${builtEntry()}`).href
+  const path = smallDisk('1m')
+  if (path === null) return context.skip()
+  try {
+    expect(() => writeFileSync(join(path, 'filler'), Buffer.alloc(2 * MIB))).toThrow('ENOSPC')
+    const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
+    const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+    let said = ''
+    child.stderr.on('data', (bytes) => {
+      said += bytes
+    })
+    const [code, signal] = await once(child, 'close')
+    expect([code, signal]).toEqual([1, null])
+    expect(said).toContain('there is no room to create the store')
+  } finally {
+    execFileSync('umount', [path])
+    rmSync(path, { recursive: true, force: true })
+  }
+})

@@ -1,0 +1,67 @@
+/** What a data server takes from those who speak to another cluster than its own. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { connect } from '../../client/index.ts'
+import { encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
+import { asChainId, asEpoch } from '../../protocol/ids.ts'
+import { openTcpDial } from '../../transport/tcp-dial.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const cluster = 'same-name'
+const C0 = asChainId('c0')
+const closed: string[] = []
+let solo: SoloServer
+
+beforeAll(async () => {
+  solo = await startSoloServer({
+    native: { cluster, onProtocolError: (_, reason) => void closed.push(reason) },
+  })
+})
+afterAll(() => solo.close())
+
+const address = () => solo.server.address ?? { host: '', port: 0 }
+const servers = () => [`${address().host}:${address().port}`]
+
+test('OneCluster: a client of another cluster reads and writes nothing here, and is told why', async () => {
+  const own = await connect({ servers: servers(), cluster })
+  expect(own.clusterId).toBe('solo')
+  await own.put('k', 'ours')
+  const again = await connect({ servers: servers(), cluster, clusterId: 'solo' })
+  expect((await again.get('k'))?.text()).toBe('ours')
+  const stranger = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
+  await expect(stranger).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
+  await expect(stranger).rejects.toThrow(/belongs to cluster "solo".*began with "theirs"/)
+  await Promise.all([own.close(), again.close()])
+})
+
+test('OneCluster: a configuration from a server of another cluster changes nothing', async () => {
+  const config = solo.server.view.config(C0)
+  if (config === null) throw new Error('it has no chain')
+  const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
+  const [body = new Uint8Array()] = encodeChainBodies(
+    [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
+    'theirs',
+  )
+  await new Promise<void>((resolve) => {
+    // The peer dials in the name of a server that this one knows.
+    const peer = openTcpDial({
+      self: 'n2',
+      cluster,
+      events: { onBody: () => {}, onDown: () => void peer.close().then(resolve) },
+    })
+    solo.server.learnServer({
+      ...{
+        server: 'n2' as never,
+        incarnation: 1 as never,
+        host: '127.0.0.1',
+        port: 1,
+        httpPort: 0,
+        zone: '',
+      },
+      ...{ dataId: '', holds: {}, draining: false },
+    })
+    peer.setAddress('n1', address())
+    peer.send('n1', body)
+  })
+  expect(solo.server.view.config(C0)).toEqual(config)
+  expect(closed.join()).toContain('it speaks to cluster "theirs"; this server belongs to "solo"')
+})

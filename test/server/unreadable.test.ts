@@ -1,0 +1,70 @@
+/** A message of another server that this one cannot read, and an entry of its own log. */
+import { afterEach, expect, test } from 'vitest'
+import { ANYBODY } from '../../protocol/access.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { FrameError } from '../../protocol/frame.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
+import { storedRecords } from '../../server/chain-records.ts'
+import { unreadyReason } from '../../server/readiness.ts'
+import { rawTime } from '../support/raw-body.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+let solo: SoloServer | null = null
+afterEach(() => solo?.close())
+
+const [c0, n0, e1] = [asChainId('c0'), asServerId('n0'), asEpoch(1)]
+const EXPIRES_AT = asMillis(4_000_000_000_000)
+const entry = (seq: number): Entry => ({
+  epoch: e1,
+  seq: asSeq(seq),
+  origin: null,
+  writes: [{ key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: EXPIRES_AT }],
+  sessions: null,
+})
+
+/** Puts a time into the last entry that no reader takes. */
+function spoiled(bytes: Uint8Array): Uint8Array {
+  const at = Buffer.from(bytes).lastIndexOf(Buffer.from(rawTime(EXPIRES_AT)))
+  const copy = Buffer.from(bytes)
+  copy.set(rawTime(-1), at)
+  return new Uint8Array(copy)
+}
+
+test('a server that cannot read its predecessor says of which chain and which entry, and is not ready', async () => {
+  solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
+  const { server } = solo
+  const position = { epoch: e1, seq: NO_SEQ }
+  const append: ChainMessage = {
+    type: 'append',
+    ...{ epoch: e1, attempt: 1, previous: position, entries: [entry(1), entry(2)] },
+    ...{ upstreamDurable: NO_SEQ, commit: NO_SEQ, sentAt: asMillis(1) },
+  }
+  const body = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
+  for (let i = 0; i < 2; i++) expect(() => server.incoming.onBody(n0, body, ANYBODY)).toThrow(FrameError)
+  const status = server.status()
+  expect(status.replicas[0]?.unread?.seq).toBe(2)
+  expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
+  // Whoever is no server of this cluster cannot make it say so.
+  expect(() => server.incoming.onBody('stranger', body, ANYBODY)).toThrow(FrameError)
+  expect(server.status().replicas[0]?.unread?.text).toMatch(/of n0/)
+})
+
+test('the log gives back all that can be read, and says what cannot', () => {
+  const payload = Buffer.concat([
+    Buffer.from([2]),
+    Buffer.from('c0'),
+    spoiled(encodeEntries([entry(1), entry(2)])),
+  ])
+  const records = [...storedRecords({ type: 1, payload: new Uint8Array(payload), position: 7 })]
+  expect(records.map(({ record }) => record)).toEqual([
+    { type: 'entry', entry: entry(1) },
+    {
+      type: 'entry',
+      entry: { ...entry(2), writes: [] },
+      unreadable: expect.stringContaining('expected a time'),
+    },
+  ])
+})
