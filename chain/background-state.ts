@@ -1,8 +1,8 @@
 import type { Entry } from '../protocol/entry.ts'
 import type { Seq, SessionId } from '../protocol/ids.ts'
 import type { Due } from './clean-store.ts'
-import type { GraveCursor } from './graves.ts'
 import { SOONEST } from './memory-store.ts'
+import type { TombstoneCursor } from './tombstones.ts'
 
 /** The pace of one kind of background work. */
 export interface Pace {
@@ -19,7 +19,7 @@ export interface Background {
   readonly paces: Readonly<Record<'expiry' | 'parts' | 'sessions', Pace>>
   /** The keys that expire before this pair were deleted, or belong to other chains. */
   expiryFrom: Due
-  partsFrom: GraveCursor | null
+  partsFrom: TombstoneCursor | null
   /** The session after which the search for idle ones goes on; null: none is under way. */
   sessionsAfter: SessionId | null
 }

@@ -11,12 +11,12 @@ import type { Background } from './background-state.ts'
 import { Budget } from './budget.ts'
 import type { Outbox } from './events.ts'
 import { expiredAmong } from './expiry.ts'
-import { deadKeys } from './graves.ts'
 import { idleSessions } from './idle-sessions.ts'
 import { endsItsWork } from './leaving.ts'
 import { SOONEST } from './memory-store.ts'
 import { ownKeys } from './slot-owner.ts'
 import { isHead, type Replica } from './state.ts'
+import { deadKeys } from './tombstones.ts'
 import { appendAtHead } from './write-path.ts'
 
 /** Makes one step. @returns whether work is left. */
@@ -86,7 +86,7 @@ function deleteDeadParts(replica: Replica, out: Outbox): boolean {
   const { background, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = background.partsFrom
-  // A new round would meet the graves whose deletion is on its way.
+  // A new round would meet the tombstones whose deletion is on its way.
   if (from === null && background.paces.parts.uncommitted.length > 0) return false
   const { keys, next } = deadKeys(store, new Budget(limits), { from, isOwn: ownKeys(replica) })
   background.partsFrom = next
@@ -106,6 +106,6 @@ function endIdleSessions(replica: Replica, out: Outbox): boolean {
   }
   const { idle, next } = idleSessions(replica, background.sessionsAfter)
   background.sessionsAfter = next
-  if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { lapses: idle } }, out)
+  if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { expired: idle } }, out)
   return next !== null
 }

@@ -20,7 +20,7 @@ import { failure } from './refusals.ts'
 import { shownWrites } from './shown-writes.ts'
 import { refusedForSlots } from './slot-owner.ts'
 import { feedMoveAt } from './slot-records.ts'
-import { leaseLives, type Replica, selfMember, type WaitingChanges } from './state.ts'
+import { isLeaseValid, type Replica, selfMember, type WaitingChanges } from './state.ts'
 import { positionAt, versionedPosition } from './version-clock.ts'
 
 /** Entries that one question looks at in a turn if no others wait. Most of them may be of other keys. */
@@ -28,10 +28,10 @@ const LOOKED_AT_MAX = 8192
 /** Entries that one question may always look at. */
 const LOOKED_AT_MIN = 1024
 /**
- * After so many entries, the remaining questions wait for a later turn. Otherwise a client that asks a
+ * After so many entries, the remaining questions wait for a later iteration. Otherwise a client that asks a
  * thousand at once would keep the server from everything else.
  */
-const LOOKED_AT_IN_TURN = 2048
+const LOOKED_AT_IN_ITERATION = 2048
 /** In these bounds, so many writes of a large entry count as one more entry. */
 const WRITES_PER_ENTRY = 8
 
@@ -44,7 +44,7 @@ export function onChanges(
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
   const waiting = { request, command, after: positionAt(replica, command.after), since: replica.nowMs }
-  const isLate = replica.changesLookedAt >= LOOKED_AT_IN_TURN
+  const isLate = replica.changesLookedAt >= LOOKED_AT_IN_ITERATION
   if (isLate) replica.changesShown = NO_SEQ
   if (isLate || !answer(replica, waiting, out)) replica.waitingChanges.push(waiting)
 }
@@ -113,7 +113,7 @@ function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean
  */
 const isOfOtherLog = (replica: Replica, after: Position): boolean => {
   const { log } = replica
-  if (after.seq > log.last) return leaseLives(replica)
+  if (after.seq > log.last) return isLeaseValid(replica)
   return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
 }
 
@@ -178,7 +178,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
 }
 
 /**
- * Answers, at the end of a turn, the questions that its commits concern, as far as there is time. The next
+ * Answers, at the end of an iteration, the questions that its commits concern, as far as there is time. The next
  * turn begins with those that are left.
  */
 export function releaseChanges(replica: Replica, out: Outbox): void {
@@ -188,7 +188,7 @@ export function releaseChanges(replica: Replica, out: Outbox): void {
     const left: WaitingChanges[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
-      if (replica.changesLookedAt >= LOOKED_AT_IN_TURN) break
+      if (replica.changesLookedAt >= LOOKED_AT_IN_ITERATION) break
       looked++
       const isNews = waiting.after.seq < log.commit.seq
       if (isNews && out.isWanted?.(waiting.request) === false) continue
@@ -221,7 +221,7 @@ export function giveUpChanges(replica: Replica, out: Outbox): void {
  */
 function endWait(replica: Replica, { request, command, after }: WaitingChanges, out: Outbox): void {
   const hasAdvanced = command.after !== null && after.seq > positionAt(replica, command.after).seq
-  if (hasAdvanced || leaseLives(replica))
+  if (hasAdvanced || isLeaseValid(replica))
     return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
   out.reply(request, failure('NOT_SERVING', message))

@@ -16,8 +16,8 @@ import { foreignKeys } from './slot-target.ts'
 import {
   isHead,
   isJoiner,
+  isLeaseValid,
   isTail,
-  leaseLives,
   type Replica,
   selfMember,
   sourceOf,
@@ -159,7 +159,7 @@ function placeLinks(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Stops at once: the coordinators have ended this life, and another head may be writing (ARCHITECTURE §4).
+ * Stops at once: the coordinators have ended this incarnation, and another head may be writing (ARCHITECTURE §4).
  */
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false
@@ -181,7 +181,7 @@ function retire(replica: Replica, reason: string, out: Outbox): void {
   out.note(`${reason}: serves nothing until it is admitted again`)
 }
 
-/** Begins another life: the replica leaves and joins again, even if nobody has noticed (trap 9). */
+/** Begins another incarnation: the replica leaves and joins again, even if nobody has noticed (trap 9). */
 export function onIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return
   if (replica.alive) onSessionLost(replica, out)
@@ -228,7 +228,7 @@ export function replicaStatus(replica: Replica) {
     /** Whether it also holds keys of slots that belong to other chains, because of a move. */
     holdsForeign: foreign.any,
     sessions: replica.store.sessionCount,
-    leaseLives: leaseLives(replica),
+    isLeaseValid: isLeaseValid(replica),
     leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),
     successor:
       downstream === null

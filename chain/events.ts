@@ -85,7 +85,7 @@ export type ReplicaEvent =
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
    * Everything persisted up to this log position would survive a power cut. `rewrites` counts the `truncate`
-   * and `reset` records of this life up to there. An entry may come back after a truncation, and a sync that
+   * and `reset` records of this incarnation up to there. An entry may come back after a truncation, and a sync that
    * began earlier says nothing about its second copy.
    */
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
@@ -94,9 +94,9 @@ export type ReplicaEvent =
   | { readonly type: 'config'; readonly config: ChainConfig }
   /** The server's lease now ends at this time (ARCHITECTURE §5). 0: it has none. */
   | { readonly type: 'lease'; readonly untilMs: Millis }
-  /** The coordinator session has expired, and this life with it. */
+  /** The coordinator session has expired, and this incarnation with it. */
   | { readonly type: 'session-lost' }
-  /** A new session begins a new life: the replica waits to be admitted again. */
+  /** A new session begins a new incarnation: the replica waits to be admitted again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /**
    * The link to this server broke, so messages on the way may be lost. `unread`: it broke because of this
@@ -136,7 +136,7 @@ export type LogRecord =
   /** This replica is a serving member since this epoch. */
   | { readonly type: 'member'; readonly epoch: Epoch }
   /** A record of another protocol, in its own bytes. Its `seq`s are consecutive. */
-  | { readonly type: 'other'; readonly to: Position; readonly body: Uint8Array }
+  | { readonly type: 'other'; readonly to: Position; readonly payload: Uint8Array }
 
 /** The effects that the runtime must carry out, in order. The core holds no socket, file or timer. */
 export interface Outbox {

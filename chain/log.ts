@@ -77,7 +77,7 @@ export class Log {
   readonly #dirtyResultBytes = new ShortLivedMap<SessionId, number>()
   readonly #dirtyOpens = new Map<SessionId, string>()
   readonly #dirtyOpensOf = new Map<string, number>()
-  readonly #dirtyLapses = new Set<SessionId>()
+  readonly #dirtyExpiries = new Set<SessionId>()
 
   get base(): Position {
     return this.#base
@@ -177,7 +177,7 @@ export class Log {
   #indexSessions({ seq, sessions }: Entry): void {
     if (sessions === null) return
     if (sessions.opens) this.#indexOpening(seq, sessions.owner ?? OPERATORS)
-    for (const session of sessions.lapses ?? []) this.#dirtyLapses.add(session)
+    for (const session of sessions.expired ?? []) this.#dirtyExpiries.add(session)
   }
 
   #indexRequest(entry: Entry): void {
@@ -224,7 +224,8 @@ export class Log {
         else this.#dirtyKeys.delete(write.key)
       }
     if (entry.sessions?.opens) this.#forgetOpening(entry.seq as number as SessionId)
-    if (entry.sessions?.lapses) for (const session of entry.sessions.lapses) this.#dirtyLapses.delete(session)
+    if (entry.sessions?.expired)
+      for (const session of entry.sessions.expired) this.#dirtyExpiries.delete(session)
     if (entry.origin !== null && entry.seq <= this.#requestsUpTo) {
       const requests = this.#dirtyRequests.get(entry.origin.session)
       requests?.delete(entry.origin.requestNumber)
@@ -270,7 +271,7 @@ export class Log {
     this.#dirtyResultBytes.clear()
     this.#dirtyOpens.clear()
     this.#dirtyOpensOf.clear()
-    this.#dirtyLapses.clear()
+    this.#dirtyExpiries.clear()
   }
 
   /**
@@ -339,8 +340,8 @@ export class Log {
     const count = this.#byRequest().get(session)?.size ?? 0
     return { count, bytes: this.#dirtyResultBytes.get(session) ?? 0 }
   }
-  lapsesSession(session: SessionId): boolean {
-    return this.#dirtyLapses.has(session)
+  expiresSession(session: SessionId): boolean {
+    return this.#dirtyExpiries.has(session)
   }
   /** Returns the owner of a session that a dirty entry opens; null if none does. */
   openerOf(session: SessionId): string | null {

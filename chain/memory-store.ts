@@ -292,10 +292,10 @@ export class SessionTable {
         onTouched?.(session)
       }
     }
-    if (sessions?.lapses === undefined) return
-    for (const lapsed of sessions.lapses) {
-      this.#delete(lapsed)
-      onTouched?.(lapsed)
+    if (sessions?.expired === undefined) return
+    for (const expired of sessions.expired) {
+      this.#delete(expired)
+      onTouched?.(expired)
     }
   }
 

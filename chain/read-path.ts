@@ -21,7 +21,7 @@ import { pageOf, SKIPPED_MAX } from './newest-page.ts'
 import { answerCall } from './procedures.ts'
 import { failure } from './refusals.ts'
 import { type Answerable, areToCome, ownKeyCount, ownKeys, versionToRead } from './slot-owner.ts'
-import { isHead, isTail, leaseLives, type Replica, selfMember, type WaitingRead } from './state.ts'
+import { isHead, isLeaseValid, isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
 import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 
 /** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
@@ -36,7 +36,7 @@ export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): vo
  * What is dirty at the tail has not committed, so the tail's clean versions are the newest committed ones.
  */
 export const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
-  leaseLives(replica) && (isTail(replica) || !touchesDirty(replica, command))
+  isLeaseValid(replica) && (isTail(replica) || !touchesDirty(replica, command))
 
 export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   replica.counters.localReads++
@@ -146,7 +146,7 @@ export function askNext(replica: Replica, out: Outbox): void {
   if (replica.question !== null || replica.waitingReads.length === 0 || replica.config === null) return
   const reads = replica.waitingReads
   replica.waitingReads = []
-  const kind = leaseLives(replica) && !replica.barrierNext ? 'version' : 'barrier'
+  const kind = isLeaseValid(replica) && !replica.barrierNext ? 'version' : 'barrier'
   replica.barrierNext = false
   const id = ++replica.questions
   replica.question = { id, kind, askedAt: replica.nowMs, reads }
@@ -179,14 +179,14 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
 
 /** Whether the chain cannot have committed anything without this replica, so that others may rely on it. */
 export const isSurelyMember = (replica: Replica): boolean =>
-  replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false
+  replica.serving && isLeaseValid(replica) && selfMember(replica)?.leaving === false
 
 export function onVersionReply(replica: Replica, query: number, commit: Seq | null, out: Outbox): void {
   const { question } = replica
   // the question was given up
   if (question === null || question.id !== query || question.kind !== 'version') return
   replica.question = null
-  if (commit === null || !leaseLives(replica)) {
+  if (commit === null || !isLeaseValid(replica)) {
     // Ask again with a barrier, which relies on epochs and needs no lease (ARCHITECTURE §6).
     replica.barrierNext = true
     replica.waitingReads.unshift(...question.reads)
@@ -212,7 +212,7 @@ export function onBarrier(replica: Replica, query: number, origin: ServerId, out
   out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
 }
 
-/** Passes barriers on behind this turn's entries. Only the order of the link makes them barriers. */
+/** Passes barriers on behind this iteration's entries. Only the order of the link makes them barriers. */
 export function passBarriers(replica: Replica, out: Outbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
   for (const [origin, query] of replica.barriers) {
@@ -249,7 +249,7 @@ function answerAsked(
   if (!isTail(replica)) learnCommit(replica, answer.commit, out)
   invariant(
     'ReadUnderLease',
-    replica.serving && (answer.proof === 'barrier' || leaseLives(replica)),
+    replica.serving && (answer.proof === 'barrier' || isLeaseValid(replica)),
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)

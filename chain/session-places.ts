@@ -22,7 +22,7 @@ export function shareOf(owner: string, own: number, all: number, max: number): n
 /**
  * Returns how long a session of this owner may be idle. The time is short for an owner who has more than half
  * of his share: restarted programs leave sessions behind, and he would otherwise wait an hour for new ones. A
- * request that is repeated after that time hears that its session has lapsed; it never happens twice.
+ * request that is repeated after that time hears that its session has expired; it never happens twice.
  */
 export function sessionIdleMsOf(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]

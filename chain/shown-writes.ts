@@ -1,4 +1,4 @@
-import { GRAVES, isReserved, partIn, partsIn, partsOf, rootOf } from '../protocol/collections.ts'
+import { isReserved, partIn, partsIn, partsOf, rootOf, TOMBSTONES } from '../protocol/collections.ts'
 import type { Write } from '../protocol/entry.ts'
 import { asMillis, type Key } from '../protocol/ids.ts'
 
@@ -9,7 +9,7 @@ import { asMillis, type Key } from '../protocol/ids.ts'
  *   root is shown only if no part has changed, as by a new time to live.
  * - The end of a collection is one delete of its key, or the value that replaces it.
  * - Parts that hold no member, such as the order of a sorted set, are not shown.
- * - Graves, and the entries that delete what lies in them, are not shown.
+ * - Tombstones, and the entries that delete what lies in them, are not shown.
  */
 export function shownWrites(writes: readonly Write[]): readonly Write[] {
   if (!writes.some(({ key }) => isReserved(key))) return writes
@@ -18,11 +18,11 @@ export function shownWrites(writes: readonly Write[]): readonly Write[] {
   /** The beginning of the keys of all parts of each dead collection, by the key of the collection. */
   const dead = new Map<Key, Key>()
   for (const write of writes) {
-    const isGrave = write.key.startsWith(GRAVES)
-    const part = partIn(isGrave ? partsIn(write.key) : write.key)
-    if (part === null || (part.type === null && !isGrave)) continue
+    const isTombstone = write.key.startsWith(TOMBSTONES)
+    const part = partIn(isTombstone ? partsIn(write.key) : write.key)
+    if (part === null || (part.type === null && !isTombstone)) continue
     const siblings = parts.get(part.siblings)
-    if (isGrave) dead.set(part.key, part.siblings)
+    if (isTombstone) dead.set(part.key, part.siblings)
     else if (siblings === undefined) parts.set(part.siblings, [write])
     else siblings.push(write)
   }

@@ -17,7 +17,7 @@ import type { Replica } from './state.ts'
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
 
-/** Sends one query for the reads of this turn. Its answer also counts for all reads that came before. */
+/** Sends one query for the reads of this iteration. Its answer also counts for all reads that came before. */
 export function askIfUnwritten(replica: Replica, out: Outbox): void {
   const { slots, parked } = replica
   if (!parked.some(({ query = 0 }) => query > slots.queries)) return
@@ -40,7 +40,7 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 
-/** Answers the reads of a query. Its epoch must fit, because each life of a server counts queries from 1. */
+/** Answers the reads of a query. Its epoch must fit, because each incarnation of a server counts queries from 1. */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return
   for (const read of takeConfirmed(replica, query)) answerLater(replica, { ...read, isConfirmed: true }, out)

@@ -2,7 +2,7 @@
  * The records in which a chain remembers slots that come and go. They are data of the chain under reserved
  * keys, so that every member, disk, joiner and restart has them without further ado.
  */
-import { asReserved, GRAVES, isReserved, partIn, partsIn } from '../protocol/collections.ts'
+import { asReserved, isReserved, partIn, partsIn, TOMBSTONES } from '../protocol/collections.ts'
 import type { FeedMove } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
 import type { ChainId, Epoch, Key, Position, Seq } from '../protocol/ids.ts'
@@ -60,7 +60,7 @@ const NO_STATE: SlotState = { swept: 0, shift: 0, copy: null }
 export const recordToBytes = (record: GivenUp | SlotState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
-/** During a move, every request and every turn looks at a record. The bytes of a value never change. */
+/** During a move, every request and every iteration looks at a record. The bytes of a value never change. */
 const decoded = new WeakMap<Uint8Array, GivenUp | SlotState>()
 
 /** Only the chain itself writes these records, so their content is known to be right. */
@@ -92,6 +92,6 @@ export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
 /** Returns the slot of any key that a store holds; null: it belongs to the chain itself, and never moves. */
 export function slotOfStored(key: Key): number | null {
   if (!isReserved(key)) return slotOf(key)
-  const part = partIn(key.startsWith(GRAVES) ? partsIn(key) : key)
+  const part = partIn(key.startsWith(TOMBSTONES) ? partsIn(key) : key)
   return part === null ? null : slotOf(part.key)
 }

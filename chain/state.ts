@@ -38,7 +38,7 @@ import { Verdicts } from './verdict-table.ts'
 interface UpstreamLink {
   readonly server: ServerId
   readonly incarnation: Incarnation
-  /** Numbers the handshakes of this life. Messages under an older number are void. */
+  /** Numbers the handshakes of this incarnation. Messages under an older number are void. */
   attempt: number
   linked: boolean
   requestedAt: Millis
@@ -256,7 +256,7 @@ export interface Replica {
   storageFailed: boolean
   /** Newest position that the write-ahead log would bring back after a power cut. */
   walDurable: Seq
-  /** Truncations and resets persisted in this life (see the `durable` event). */
+  /** Truncations and resets persisted in this incarnation (see the `durable` event). */
   rewrites: number
   /** `flushStore` calls not yet answered. */
   flushesPending: number
@@ -277,7 +277,7 @@ export interface Replica {
   waitingChanges: WaitingChanges[]
   /** Every watcher that waits has been shown the commits up to here. */
   changesShown: Seq
-  /** Entries that watchers' questions have looked at in this turn. */
+  /** Entries that watchers' questions have looked at in this iteration. */
   changesLookedAt: number
   question: Question | null
   questions: number
@@ -443,4 +443,4 @@ export const durableOf = ({ incoming, walDurable, delegations }: Replica): Seq =
 export const chainDurableOf = (replica: Replica): Seq =>
   isHead(replica) ? durableOf(replica) : asSeq(Math.min(durableOf(replica), replica.upstreamDurable))
 
-export const leaseLives = (replica: Replica): boolean => replica.nowMs < replica.leaseUntil
+export const isLeaseValid = (replica: Replica): boolean => replica.nowMs < replica.leaseUntil

@@ -11,7 +11,7 @@ import type { DirtyVersion } from './log.ts'
 import { newestPage, SKIPPED_MAX, versionedOf } from './newest-page.ts'
 import { failReads, strongRead, tooLarge, valuesOf } from './read-path.ts'
 import { refusedForSlots, touchesGiven } from './slot-owner.ts'
-import { isHead, leaseLives, type Replica, selfMember, type WaitingRead, yields } from './state.ts'
+import { isHead, isLeaseValid, type Replica, selfMember, type WaitingRead, yields } from './state.ts'
 import { committedVersion, lastVersion } from './version-clock.ts'
 
 /**
@@ -22,7 +22,7 @@ import { committedVersion, lastVersion } from './version-clock.ts'
 export function holdsToken(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= committedVersion(replica)) return true
   if (yields(replica)) return false
-  return atLeast <= lastVersion(replica) && leaseLives(replica) && selfMember(replica)?.serving === true
+  return atLeast <= lastVersion(replica) && isLeaseValid(replica) && selfMember(replica)?.serving === true
 }
 
 /** Shows what this replica knows, within the bound that was asked for (CRAQ §2.4). */
@@ -104,7 +104,7 @@ function withinBound(replica: Replica, versions: readonly DirtyVersion[], consis
  * Whether the predecessor was heard within this time. The head has none, because it is the chain's source.
  */
 function heardWithin(replica: Replica, maxAgeMs: number): boolean {
-  if (isHead(replica)) return leaseLives(replica)
+  if (isHead(replica)) return isLeaseValid(replica)
   return replica.upstream?.linked === true && replica.nowMs - replica.upstream.heardAt <= maxAgeMs
 }
 

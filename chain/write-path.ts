@@ -23,7 +23,6 @@ import type { SessionResults, StoredItem } from './clean-store.ts'
 import { takeEntry } from './commit.ts'
 import { evaluate, type Ground } from './evaluate.ts'
 import type { ClientWrite, Outbox } from './events.ts'
-import { gravesFor } from './graves.ts'
 import { endsItsWork } from './leaving.ts'
 import type { ChainLimits } from './limits.ts'
 import { newestPage, versionedOf } from './newest-page.ts'
@@ -33,6 +32,7 @@ import { failure, refuseWriteFields } from './refusals.ts'
 import { shareOf } from './session-places.ts'
 import { areToCome, refusedForSlots } from './slot-owner.ts'
 import { isHead, type Replica, type Waiter, yields } from './state.ts'
+import { tombstonesFor } from './tombstones.ts'
 import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 import { newestShift } from './version-clock.ts'
 import { refuseOutOfOrder } from './write-order.ts'
@@ -47,12 +47,12 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   const early = refuseOutOfOrder(replica, write.identity)
   if (early !== null) return out.reply(write.request, early)
   const seq = asSeq(replica.log.last + 1)
-  const ground = new HeadGround(replica, seq, write.identity !== null)
+  const ground = new HeadContext(replica, seq, write.identity !== null)
   const outcome = evaluate(command, ground)
   if (isDiscarded(replica, write, ground.undeclared?.all ?? null, out)) return
   const full = write.identity === null ? null : refuseResult(replica, owner, write.identity, outcome.result)
   if (full !== null) return out.reply(write.request, full)
-  const writes = withLapsedKeys(outcome.writes, ground)
+  const writes = withExpiredKeys(outcome.writes, ground)
   const sessions = command.type === 'open-session' ? openingOf(owner) : null
   const origin = write.identity === null ? null : originOf(write.identity, outcome.result)
   appendAtHead(replica, { origin, writes, sessions }, out)
@@ -103,14 +103,14 @@ export function appendAtHead(
     () => `${replica.self} appends without a configuration`,
   )
   const { copied, shift = newestShift(replica) } = change
-  // Graves are copied like everything else.
+  // Tombstones are copied like everything else.
   const mayEndCollections = copied === undefined && (replica.store.hasParts || replica.log.hasParts)
-  const graves = mayEndCollections ? gravesFor(change.writes, (key) => newestOf(replica, key)) : []
+  const tombstones = mayEndCollections ? tombstonesFor(change.writes, (key) => newestOf(replica, key)) : []
   const entry: Entry = {
     epoch,
     seq,
     origin: change.origin,
-    writes: graves.length === 0 ? change.writes : [...change.writes, ...graves],
+    writes: tombstones.length === 0 ? change.writes : [...change.writes, ...tombstones],
     sessions: change.sessions,
     ...(shift > 0 && { shift }),
     ...(copied !== undefined && { copied }),
@@ -148,7 +148,7 @@ function refuseSession(
   if (own < shareOf(owner, own, all, limits.sessionsMax)) return null
   return failure(
     'OVERLOADED',
-    `${chain}: you have ${own} client sessions open, and there is no place for one more; idle ones lapse`,
+    `${chain}: you have ${own} client sessions open, and there is no place for one more; idle ones expire`,
   )
 }
 
@@ -161,10 +161,10 @@ function answerRetry(replica: Replica, identity: RequestIdentity, write: ClientW
   const { session, requestNumber } = identity
   const results = replica.store.results(session)
   const isHis = (results?.owner ?? replica.log.openerOf(session)) === owner
-  if (replica.log.lapsesSession(session) || !isHis) {
+  if (replica.log.expiresSession(session) || !isHis) {
     // All cases get the same answer, so that nobody learns which sessions others have.
-    const message = `client session ${session} is unknown to ${replica.chain}: it lapsed after being idle, or never was yours`
-    answerBehindEntry(replica, write, failure('SESSION_LAPSED', message), out)
+    const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
+    answerBehindEntry(replica, write, failure('SESSION_EXPIRED', message), out)
     return true
   }
   replica.sessionHeard.set(session, replica.nowMs)
@@ -234,7 +234,7 @@ function refuseResult(
   if (requestNumber === answeredBelow && resultBytes(result) <= held) return null
   return failure(
     'OVERLOADED',
-    `${chain}: the results that are kept for your client sessions take ${own} bytes, and there is no room for more; those of idle ones lapse`,
+    `${chain}: the results that are kept for your client sessions take ${own} bytes, and there is no room for more; those of idle ones expire`,
   )
 }
 
@@ -262,12 +262,12 @@ export function newestOf(replica: Replica, key: Key): Versioned | null {
 }
 
 /** The state that the head evaluates a command against. */
-class HeadGround implements Ground, ProcedureState {
+class HeadContext implements Ground, ProcedureState {
   readonly session: Seq
   readonly seq: Seq
   readonly keepsResult: boolean
   /** Keys that were found to have expired; null if there was none. */
-  lapsed: Key[] | null = null
+  expired: Key[] | null = null
   undeclared: UsedKeys | undefined = undefined
   readonly #replica: Replica
 
@@ -290,8 +290,8 @@ class HeadGround implements Ground, ProcedureState {
   newest(key: Key): Versioned | null {
     const newest = newestOf(this.#replica, key)
     if (!isExpired(newest, this.wallMs)) return newest
-    this.lapsed ??= []
-    this.lapsed.push(key)
+    this.expired ??= []
+    this.expired.push(key)
     return null
   }
 
@@ -314,10 +314,10 @@ export const originOf = (
 /**
  * Deletes expired keys that a command has found, in the same entry, so that no replica shows them afterwards.
  */
-function withLapsedKeys(writes: readonly Write[], { lapsed, wallMs }: HeadGround): readonly Write[] {
-  if (lapsed === null) return writes
+function withExpiredKeys(writes: readonly Write[], { expired, wallMs }: HeadContext): readonly Write[] {
+  if (expired === null) return writes
   const written = new Set(writes.map((write) => write.key))
-  const tombstones = [...new Set(lapsed)].filter((key) => !written.has(key))
+  const tombstones = [...new Set(expired)].filter((key) => !written.has(key))
   return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
 }
 

@@ -28,13 +28,13 @@ export function userOf(
   return { user, password: readOptionFile('--password-file', file).replace(/\r?\n$/, '') }
 }
 
-/** @returns the header `authorization` for http doors; null: there is no login. */
+/** @returns the header `authorization` for http listeners; null: there is no login. */
 export function authorizationOf(args: CredentialsArguments): string | null {
   const user = userOf(args)
   return user === null ? memberLogin(args) : basicAuthorization(user)
 }
 
-/** Says how a command reaches http doors as a process of the cluster. */
+/** Says how a command reaches http listeners as a process of the cluster. */
 export const memberAccessOf = (args: SecretArguments & TlsArguments) => ({
   authorization: memberLogin(args),
   tls: tlsOf(args),

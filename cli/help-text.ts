@@ -7,7 +7,7 @@ interface Internals {
 
 /**
  * Keeps yargs from laying out the help text of a command after each run of it. It does so in case that the
- * command fails, when we show no help, and it takes a fifth of the processor time of a short command.
+ * command fails, when we show no help, and it takes a fifth of the CPU time of a short command.
  */
 export function layOutHelpOnlyWhenShown(parser: Argv): void {
   const usage = (parser as Internals).getInternalMethods?.().getUsageInstance()

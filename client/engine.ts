@@ -1,7 +1,7 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
-import { decodeServerBatch, encodeClientBodies } from '../protocol/codec/client-codec.ts'
+import { decodeServerBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
@@ -36,7 +36,7 @@ const SLOW_TICK_MS = 700
 
 /**
  * Runs the client's core: carries its messages over a transport, gives it the time, and settles promises.
- * Everything issued in one turn of the event loop leaves in one body per server.
+ * Everything issued in one iteration of the event loop leaves in one payload per server.
  */
 export class Engine implements ClientOutbox {
   readonly loop: EventLoop
@@ -45,7 +45,7 @@ export class Engine implements ClientOutbox {
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
   readonly #waiters = new ShortLivedMap<RequestId, Waiter>()
-  /** Messages of this turn by server. */
+  /** Messages of this iteration by server. */
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
   #isSendPlanned = false
@@ -74,7 +74,7 @@ export class Engine implements ClientOutbox {
   /** Handlers for the transport that `start` gets. */
   get events(): TransportEvents {
     return {
-      onBody: (from, body) => this.#onBody(from, body),
+      onPayload: (from, payload) => this.#onPayload(from, payload),
       onDown: (peer, reason) => this.#onDown(peer, reason),
       onRefused: (_, reason) => this.#onRefused(reason),
     }
@@ -164,7 +164,7 @@ export class Engine implements ClientOutbox {
     this.#slowTicker?.cancel()
     this.#ticker?.cancel()
     this.#ticker = null
-    this.#endTurn()
+    this.#endIteration()
     await this.#transport?.close()
   }
 
@@ -178,7 +178,7 @@ export class Engine implements ClientOutbox {
     if (this.#isSendPlanned) return
     this.#isSendPlanned = true
     this.loop.nextIteration(() => {
-      if (this.#isSendPlanned) this.#endTurn()
+      if (this.#isSendPlanned) this.#endIteration()
     })
   }
 
@@ -208,7 +208,7 @@ export class Engine implements ClientOutbox {
     waiter?.failed(error)
   }
 
-  #endTurn(): void {
+  #endIteration(): void {
     this.#isSendPlanned = false
     for (const [peer, batch] of this.#batches) this.#sendBatch(peer, batch)
     this.#transport?.flush()
@@ -218,14 +218,14 @@ export class Engine implements ClientOutbox {
   }
 
   #sendBatch(peer: string, batch: ClientMessage[]): void {
-    for (const body of encodeClientBodies(batch.splice(0), this.clusterId ?? ''))
-      if (this.#transport?.send(peer, body) === false) this.#refused.push(peer)
+    for (const payload of encodeClientPayloads(batch.splice(0), this.clusterId ?? ''))
+      if (this.#transport?.send(peer, payload) === false) this.#refused.push(peer)
   }
 
-  #onBody(from: string, body: Uint8Array): void {
+  #onPayload(from: string, payload: Uint8Array): void {
     const nowMs = this.#now()
     try {
-      for (const message of decodeServerBatch(body)) {
+      for (const message of decodeServerBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
         step(this.#state, { type: 'message', nowMs, from, message }, this)

@@ -1,4 +1,4 @@
-/** The findings of a comparison, in plain sentences. Every number and every judgement comes from the data. */
+/** The findings of a comparison, in plain sentences. Every number and every conclusion comes from the data. */
 
 import { latencyText, microsText, rateText, timesText } from './number-text.ts'
 import type { Point, Results } from './results.ts'
@@ -39,7 +39,7 @@ export function findings(results: Results): Finding[] {
     ...all.flatMap(kinFinding),
     ...price(all),
     ...scaling(results),
-    ...standstill(results),
+    ...stall(results),
     ...cpu(results, all),
     ...client(results),
     ...unreplicated(results, all),
@@ -151,10 +151,10 @@ function scaling(results: Results): Finding[] {
 }
 
 /** A system stands still while it gives fewer answers than this share of the usual number. */
-const STANDSTILL_SHARE = 0.05
+const STALL_SHARE = 0.05
 
 /** The longest time with next to no answers. */
-function standstillMs(point: Point): number | null {
+function stallMs(point: Point): number | null {
   const [run] = point.runs
   const timeline = run?.load.timeline
   if (run === undefined || timeline == null || timeline.length === 0) return null
@@ -163,7 +163,7 @@ function standstillMs(point: Point): number | null {
   let longest = 0
   let now = 0
   for (const { done } of timeline) {
-    now = done === 0 || done < STANDSTILL_SHARE * usual ? now + 1 : 0
+    now = done === 0 || done < STALL_SHARE * usual ? now + 1 : 0
     longest = Math.max(longest, now)
   }
   return longest * bucketMs
@@ -172,7 +172,7 @@ function standstillMs(point: Point): number | null {
 /** The pauses of the reads and of the writes beside them: `reads: no pause, writes: 1.60 s`. */
 export function pauseText(results: Results, reads: Point): string {
   const text = (point: Point) => {
-    const ms = standstillMs(point) ?? 0
+    const ms = stallMs(point) ?? 0
     return ms < PAUSE_MS_MIN ? 'no pause' : latencyText(ms * 1000)
   }
   const writes = writesBeside(results, reads)
@@ -193,17 +193,17 @@ export function writesBeside(results: Results, reads: Point): Point | null {
 /** The failures that were caused, each once: the point of its reads. The writes are found beside it. */
 export function failurePoints(results: Results): Point[] {
   return pointsOf(results, 'failure').filter(
-    (point) => !point.workload.name.endsWith(WRITES_MEANWHILE) && standstillMs(point) !== null,
+    (point) => !point.workload.name.endsWith(WRITES_MEANWHILE) && stallMs(point) !== null,
   )
 }
 
 /** One sentence for each system. */
-function standstill(results: Results): Finding[] {
+function stall(results: Results): Finding[] {
   return [...byName(failurePoints(results), (point) => titleOf(results, point))].map(([title, points]) => {
     const parts = points.map(
       (point) => `${point.workload.name.replace('kill the ', 'the ')} (${pauseText(results, point)})`,
     )
-    return note(`${title}, longest standstill after a kill of ${parts.join('; ')}.`)
+    return note(`${title}, longest stall after a kill of ${parts.join('; ')}.`)
   })
 }
 

@@ -148,14 +148,14 @@ const CONTESTS: Readonly<Record<string, Contest>> = {
 /** The goals that this run can judge. */
 export function goals(results: Results): Goal[] {
   return [
-    ...Object.entries(CONTESTS).flatMap(([what, contest]) => judgeContest(results, what, contest)),
+    ...Object.entries(CONTESTS).flatMap(([what, contest]) => checkContest(results, what, contest)),
     ...underWrites(results),
     ...['reads', '95 % reads'].flatMap((workload) => scaling(results, workload)),
     ...['reads', 'writes'].flatMap((workload) => cpu(results, workload)),
   ]
 }
 
-function judgeContest(results: Results, what: string, contest: Contest): Goal[] {
+function checkContest(results: Results, what: string, contest: Contest): Goal[] {
   const { workload, isAlone, ours, others } = contest
   const among = headlineOf(results, workload, isAlone)
   const mine = find(results, among, OURS, ours)

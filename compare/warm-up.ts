@@ -1,12 +1,12 @@
 /**
  * Warms a system up before it is measured, by one rule for all. A JVM or a Node.js process compiles its code
- * while it works, and needs several times as much processor time for an operation until it has.
+ * while it works, and needs several times as much CPU time for an operation until it has.
  */
 import type { Loop, WorkloadSpec } from './load/task.ts'
 
 export interface WarmUp {
   readonly ms: number
-  /** Processor time of servers and load for one operation in each slice, in microseconds. */
+  /** CPU time of servers and load for one operation in each slice, in microseconds. */
   readonly costsUs: readonly number[]
   /** False: the time was up while the cost was still falling. */
   readonly isSettled: boolean

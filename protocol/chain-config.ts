@@ -15,7 +15,7 @@ import { SLOT_COUNT, type SlotRange } from './slots.ts'
 export interface Member {
   readonly server: ServerId
   /**
-   * The life of the server that was admitted. After a restart or with a new session, the server has another
+   * The incarnation of the server that was admitted. After a restart or with a new session, the server has another
    * one and must join again.
    */
   readonly incarnation: Incarnation
@@ -82,7 +82,7 @@ export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
 export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 
-/** Returns the members after one turn of their chain, in which the head becomes the tail. */
+/** Returns the members after one iteration of their chain, in which the head becomes the tail. */
 export const turned = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
 
 /** Returns the member before `server`. The head and strangers have none. */

@@ -17,7 +17,7 @@ export type ChainMessage =
   | {
       readonly type: 'link-request'
       readonly epoch: Epoch
-      /** The sender's incarnation. A request of an earlier life is void. */
+      /** The sender's incarnation. A request of an earlier incarnation is void. */
       readonly incarnation: Incarnation
       /** Numbers the sender's attempts, so that a late `link-accept` of an earlier one is dropped. */
       readonly attempt: number
@@ -189,7 +189,7 @@ export type ChainMessage =
   /**
    * A message of another protocol, in its own bytes. No replica of a chain sends it or takes notice of it.
    */
-  | { readonly type: 'other'; readonly epoch: Epoch; readonly body: Uint8Array }
+  | { readonly type: 'other'; readonly epoch: Epoch; readonly payload: Uint8Array }
 
 /** A key on its way to another chain. */
 export interface MovedItem {

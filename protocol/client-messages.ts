@@ -26,7 +26,7 @@ export interface RequestIdentity {
 
 /**
  * Messages from a native client to a data server. The reply repeats `call`, which is unique for a client and
- * its life. Writes go to the head, reads to any replica. Both name the chain that the client believes to have
+ * its incarnation. Writes go to the head, reads to any replica. Both name the chain that the client believes to have
  * the keys.
  */
 export type ClientMessage =
@@ -59,7 +59,7 @@ export type ClientMessage =
       readonly command: ChangesCommand
     }
   | { readonly type: 'map-request'; readonly call: number }
-  /** Asks one server for its own status. The reply is the same JSON as at its http door. */
+  /** Asks one server for its own status. The reply is the same JSON as at its http listener. */
   | { readonly type: 'status-request'; readonly call: number }
 
 /** Messages from a data server to a native client: exactly one for each call, and recalls. */

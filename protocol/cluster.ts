@@ -7,7 +7,7 @@ export type Durability = (typeof DURABILITIES)[number]
 
 /**
  * The protocol that keeps the copies of a chain alike. `craq` is the store. The others can be compared with
- * it, over the same doors, logs and disks. `chain` is chain replication as first described. `raft` and
+ * it, over the same listeners, logs and disks. `chain` is chain replication as first described. `raft` and
  * `raft-lease` are a quorum, with reads at the leader by ReadIndex or under its lease. `primary-backup` is a
  * star.
  */
@@ -79,7 +79,7 @@ export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions 
   )
 
 /**
- * The content of `/catenary/servers/<id>` (ephemeral): a living server, its life, its addresses, and what is
+ * The content of `/catenary/servers/<id>` (ephemeral): a living server, its incarnation, its addresses, and what is
  * on its disk.
  */
 export interface ServerRegistration {
@@ -93,7 +93,7 @@ export interface ServerRegistration {
   readonly host: string
   readonly port: number
   readonly httpPort: number
-  /** Port of its Redis door. Absent or 0: it has none. */
+  /** Port of its Redis listener. Absent or 0: it has none. */
   readonly redisPort?: number
   /** Port where Redis clients read the chains that it follows. Absent or 0: it has none. */
   readonly redisReplicaPort?: number

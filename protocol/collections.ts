@@ -8,7 +8,7 @@
  *
  * The parts name their collection by its key and by the seq that created it. Whoever deletes or replaces the
  * root thereby deletes the collection at once. Its parts, which can no longer be reached, are left to a
- * *grave*, by which the head finds and deletes them later.
+ * *tombstone*, by which the head finds and deletes them later.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
@@ -18,9 +18,9 @@ export const RESERVED = asKey(AREA)
 /** The greatest key that is reserved: no other key lies between the area and it. */
 export const AREA_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
-const GRAVE = `${AREA}g`
-export const GRAVES = asKey(GRAVE)
-/** Makes a key that no client can have. Its first letter must not be that of parts or graves. */
+const TOMBSTONE_PREFIX = `${AREA}g`
+export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
+/** Makes a key that no client can have. Its first letter must not be that of parts or tombstones. */
 export const asReserved = (name: string): Key => asKey(AREA + name)
 /** No value of a client begins with these bytes. */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
@@ -81,15 +81,15 @@ export function numberText(number: number): string {
 }
 
 /** The beginning of the keys of all parts of a collection. */
-export const partsOf = (key: Key, born: Seq): Key => asKey(PART + bodyOf(key, born))
+export const partsOf = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
-/** The key of the grave of a collection. */
-export const graveOf = (key: Key, born: Seq): Key => asKey(GRAVE + bodyOf(key, born))
+/** The key of the tombstone of a collection. */
+export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
 
-/** The beginning of the keys of the parts that a grave stands for. */
-export const partsIn = (grave: Key): Key => asKey(PART + grave.slice(GRAVE.length))
+/** The beginning of the keys of the parts that a tombstone stands for. */
+export const partsIn = (tombstone: Key): Key => asKey(PART + tombstone.slice(TOMBSTONE_PREFIX.length))
 
-const bodyOf = (key: Key, born: Seq): string =>
+const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)
 
 /**

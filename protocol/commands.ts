@@ -79,7 +79,7 @@ export type WriteCommand =
       readonly writes: readonly Mutation[]
     }
   /**
-   * Runs a procedure on the newest versions, in one turn of the head. Its changes are one entry, and its
+   * Runs a procedure on the newest versions, in one iteration of the head. Its changes are one entry, and its
    * reply is the value of the only read in the `read-back` that answers it.
    */
   | Call

@@ -46,7 +46,7 @@ export interface SessionChange {
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */
-  readonly lapses?: readonly SessionId[]
+  readonly expired?: readonly SessionId[]
 }
 
 /**

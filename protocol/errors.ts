@@ -31,7 +31,7 @@ export const ERRORS = {
   UNAUTHENTICATED: { outcome: 'definite', retry: 'never' },
   /** This user may not do what he asked for. */
   FORBIDDEN: { outcome: 'definite', retry: 'never' },
-  SESSION_LAPSED: { outcome: 'definite', retry: 'never' },
+  SESSION_EXPIRED: { outcome: 'definite', retry: 'never' },
   TIMEOUT: { outcome: 'indefinite', retry: 'if-idempotent' },
   CONNECTION_LOST: { outcome: 'indefinite', retry: 'if-idempotent' },
   CLOSED: { outcome: 'definite', retry: 'never' },

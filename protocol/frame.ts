@@ -1,12 +1,12 @@
 /**
- * Frames of the tcp transport: a length (u32, big-endian), then the body. The first frame in each direction
+ * Frames of the tcp transport: a length (u32, big-endian), then the payload. The first frame in each direction
  * of a connection is a hello. If both hellos ask for it, the frames of a proof follow (scram.ts). This file
- * knows nothing about sockets or what a body means.
+ * knows nothing about sockets or what a payload means.
  */
 
 export const FRAME_HEADER_BYTES = 4
 /**
- * A body that arrives in pieces gets its memory at once up to this size. A longer one gets it as its bytes
+ * A payload that arrives in pieces gets its memory at once up to this size. A longer one gets it as its bytes
  * arrive.
  */
 const TRUSTED_BYTES = 1024 * 1024
@@ -16,37 +16,37 @@ export class FrameError extends Error {
   override readonly name = 'FrameError'
 }
 
-/** Writes the length that precedes a body of `bodyBytes` bytes. */
-export function writeFrameHeader(target: Uint8Array, at: number, bodyBytes: number): void {
-  target[at] = bodyBytes >>> 24
-  target[at + 1] = bodyBytes >>> 16
-  target[at + 2] = bodyBytes >>> 8
-  target[at + 3] = bodyBytes
+/** Writes the length that precedes a payload of `payloadBytes` bytes. */
+export function writeFrameHeader(target: Uint8Array, at: number, payloadBytes: number): void {
+  target[at] = payloadBytes >>> 24
+  target[at + 1] = payloadBytes >>> 16
+  target[at + 2] = payloadBytes >>> 8
+  target[at + 3] = payloadBytes
 }
 
-export function encodeFrame(body: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(FRAME_HEADER_BYTES + body.length)
-  writeFrameHeader(frame, 0, body.length)
-  frame.set(body, FRAME_HEADER_BYTES)
+export function encodeFrame(payload: Uint8Array): Uint8Array {
+  const frame = new Uint8Array(FRAME_HEADER_BYTES + payload.length)
+  writeFrameHeader(frame, 0, payload.length)
+  frame.set(payload, FRAME_HEADER_BYTES)
   return frame
 }
 
 /**
- * Cuts a stream of bytes into bodies. A body that lies in one chunk is a view of it. Any other one is copied
+ * Cuts a stream of bytes into payloads. A payload that lies in one chunk is a view of it. Any other one is copied
  * once; if it is long, into memory that doubles. So the work stays linear, and a false length costs nothing.
  *
  * @example
  * splitter.push(chunk)
- * for (let body = splitter.next(); body !== null; body = splitter.next()) handle(body)
+ * for (let payload = splitter.next(); payload !== null; payload = splitter.next()) handle(payload)
  */
 export class FrameSplitter {
-  /** Longest body that is accepted. It may change between bodies: a hello is short. */
+  /** Longest payload that is accepted. It may change between payloads: a hello is short. */
   frameBytesMax: number
   #chunk: Uint8Array = new Uint8Array(0)
   #at = 0
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES)
   #headerCount = 0
-  /** Length of the body that is being received; -1 while its header is incomplete. */
+  /** Length of the payload that is being received; -1 while its header is incomplete. */
   #length = -1
   #partial: Uint8Array | null = null
   #partialCount = 0
@@ -60,7 +60,7 @@ export class FrameSplitter {
     return this.#length >= 0 || this.#headerCount > 0
   }
 
-  /** Memory kept for the body that is being received. */
+  /** Memory kept for the payload that is being received. */
   get partialBytes(): number {
     return this.#partial?.length ?? 0
   }
@@ -75,7 +75,7 @@ export class FrameSplitter {
   }
 
   /**
-   * @returns the next whole body, or null if more bytes are needed.
+   * @returns the next whole payload, or null if more bytes are needed.
    * @throws {FrameError} a length is above `frameBytesMax`. The stream is lost, because the next frame cannot
    * be found.
    */
@@ -84,10 +84,10 @@ export class FrameSplitter {
     const length = this.#length
     const available = this.#chunk.length - this.#at
     if (this.#partial === null && available >= length) {
-      const body = this.#chunk.subarray(this.#at, this.#at + length)
+      const payload = this.#chunk.subarray(this.#at, this.#at + length)
       this.#at += length
       this.#length = -1
-      return body
+      return payload
     }
     return this.#readPiece(length, available)
   }
@@ -135,7 +135,7 @@ export class FrameSplitter {
 
 /** The first frame of each side of a connection. */
 export interface Hello {
-  /** The name of the speaker. */
+  /** The name of the driver. */
   readonly from: string
   /**
    * The node that the dialler wants; '' if it knows only the address. Any other node closes the connection.
@@ -143,16 +143,16 @@ export interface Hello {
   readonly to: string
   /** Name of the cluster. Nodes of two clusters with the same addresses must not mix. */
   readonly cluster: string
-  /** Whether the speaker can be dialled. If not, it is answered over this connection. */
+  /** Whether the driver can be dialled. If not, it is answered over this connection. */
   readonly listens: boolean
   /**
-   * `scram`: the speaker proves who it is, and asks the same of the other side. Both sides must say the same.
+   * `scram`: the driver proves who it is, and asks the same of the other side. Both sides must say the same.
    */
   readonly auth: 'none' | 'scram'
 }
 
 /**
- * The version of all bodies, over every transport. Raise it whenever the old version would misread a body of
+ * The version of all payloads, over every transport. Raise it whenever the old version would misread a payload of
  * the new one. Both sides must have the same.
  */
 export const PROTOCOL_VERSION = 5
@@ -168,39 +168,39 @@ const FLAGS = { listens: 1, scram: 2 } as const
 
 export function encodeHello(hello: Hello): Uint8Array {
   const texts = [hello.from, hello.to, hello.cluster].map((text) => new TextEncoder().encode(text))
-  const body = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES))
-  writeFrameHeader(body, 0, MAGIC)
-  body[4] = PROTOCOL_VERSION
-  body[5] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
+  const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES))
+  writeFrameHeader(payload, 0, MAGIC)
+  payload[4] = PROTOCOL_VERSION
+  payload[5] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
   let at = FIXED_BYTES
   for (const text of texts) {
     if (text.length > 255) throw new RangeError(`hello: a name of ${text.length} bytes; at most 255`)
-    body[at] = text.length
-    body.set(text, at + 1)
+    payload[at] = text.length
+    payload.set(text, at + 1)
     at += 1 + text.length
   }
-  return body
+  return payload
 }
 
-/** @throws {FrameError} the body is no hello, or one of another protocol version. */
-export function decodeHello(body: Uint8Array): Hello {
-  if (body.length < FIXED_BYTES || readU32(body, 0) !== MAGIC) throw new FrameError('not a hello')
-  const version = body[4] ?? 0
+/** @throws {FrameError} the payload is no hello, or one of another protocol version. */
+export function decodeHello(payload: Uint8Array): Hello {
+  if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
+  const version = payload[4] ?? 0
   if (version !== PROTOCOL_VERSION) {
     throw new FrameError(`protocol version ${version}; this node speaks version ${PROTOCOL_VERSION}`)
   }
-  const flags = body[5] ?? 0
+  const flags = payload[5] ?? 0
   if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0)
     throw new FrameError('hello has flags that nobody knows')
   const texts: string[] = []
   let at = FIXED_BYTES
   while (texts.length < 3) {
-    const end = at + 1 + (body[at] ?? 0)
-    if (at >= body.length || end > body.length) throw new FrameError('hello is cut short')
-    texts.push(new TextDecoder().decode(body.subarray(at + 1, end)))
+    const end = at + 1 + (payload[at] ?? 0)
+    if (at >= payload.length || end > payload.length) throw new FrameError('hello is cut short')
+    texts.push(new TextDecoder().decode(payload.subarray(at + 1, end)))
     at = end
   }
-  if (at !== body.length) throw new FrameError('hello has bytes after its end')
+  if (at !== payload.length) throw new FrameError('hello has bytes after its end')
   const [from = '', to = '', cluster = ''] = texts
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
   return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth }

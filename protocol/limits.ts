@@ -1,5 +1,5 @@
 /**
- * The bounds of every field. Doors, codec, log, store, snapshots, backups, changefeed and client all use
+ * The bounds of every field. Listeners, codec, log, store, snapshots, backups, changefeed and client all use
  * them, so what one part accepts, all others can read.
  */
 
@@ -45,17 +45,17 @@ export function tooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTE
   return `${keys.length} keys count as ${bytes} bytes, each as at least ${COUNTED_KEY_BYTES_MIN}; the limit is ${bytesMax}`
 }
 
-/** Most messages of a client in one body. The work of one turn must not keep all others waiting. */
+/** Most messages of a client in one payload. The work of one iteration must not keep all others waiting. */
 export const CLIENT_MESSAGES_MAX = 16_384
-/** Most messages of a server in one body. */
+/** Most messages of a server in one payload. */
 export const CHAIN_MESSAGES_MAX = 100_000
-/** Most replies to a client in one body. */
+/** Most replies to a client in one payload. */
 export const SERVER_MESSAGES_MAX = 262_144
-/** Most items of all lists in one body. No turn needs so many, and they cannot fill the memory. */
-export const BODY_ITEMS_MAX = 1_048_576
-/** Most list items in a body of a client, which is decoded in one piece. The largest command has fewer. */
+/** Most items of all lists in one payload. No turn needs so many, and they cannot fill the memory. */
+export const PAYLOAD_ITEMS_MAX = 1_048_576
+/** Most list items in a payload of a client, which is decoded in one piece. The largest command has fewer. */
 export const CLIENT_ITEMS_MAX = 65_536
-/** A sender ends a body before the message that would make it longer. Only a single message may be longer. */
-export const BODY_BYTES_MAX = 8 * 1024 * 1024
+/** A sender ends a payload before the message that would make it longer. Only a single message may be longer. */
+export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Longest text of a chain's configuration. No peer can make a JSON parser work through more. */
 export const CONFIG_BYTES_MAX = 512 * 1024

@@ -32,7 +32,7 @@ export const originBytes = ({ result }: Origin): number => ITEM_BYTES + resultBy
 export function chainMessageBytes(message: ChainMessage): number {
   let bytes = MESSAGE_BYTES
   if (message.type === 'append') for (const entry of message.entries) bytes += entryBytes(entry)
-  if (message.type === 'other') bytes += message.body.length
+  if (message.type === 'other') bytes += message.payload.length
   if (message.type === 'expiry-query') for (const key of message.keys) bytes += ITEM_BYTES + key.length
   if (message.type === 'slots-page') for (const item of message.items) bytes += itemBytes(item)
   if (message.type === 'snapshot-page') {

@@ -44,7 +44,7 @@ const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 
  * Makes a procedure of requests.
  *
  * @param options.keys - all that they declare. They must belong to one chain.
- * @param options.grants - the rights of the user for whom a Redis door asks. Absent: there is no such door,
+ * @param options.grants - the rights of the user for whom a Redis listener asks. Absent: there is no such listener,
  * so the program cannot publish.
  */
 export function encodeProgram(
@@ -147,7 +147,7 @@ export function encodeReplies(replies: Uint8Array, ends: readonly number[]): Uin
   return writer.end()
 }
 
-/** Adds messages to an answer. The Redis door that asked sends them once the program has committed. */
+/** Adds messages to an answer. The Redis listener that asked sends them once the program has committed. */
 export function withMessages(answer: Uint8Array, messages: readonly Uint8Array[]): Uint8Array {
   if (messages.length === 0) return answer
   writer.begin()

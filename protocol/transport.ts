@@ -1,4 +1,4 @@
-/** The interface of the transports that carry bodies between nodes. Their sockets are in transport/. */
+/** The interface of the transports that carry payloads between nodes. Their sockets are in transport/. */
 
 import type { Principal } from './access.ts'
 import { StoreError } from './errors.ts'
@@ -12,7 +12,7 @@ export interface Address {
 }
 
 export interface TransportLimits {
-  /** Largest body. `send` refuses a longer one, and a receiver treats it as a protocol error. */
+  /** Largest payload. `send` refuses a longer one, and a receiver treats it as a protocol error. */
   readonly frameBytesMax: number
   /**
    * Bytes that may wait for one peer. Above it the link breaks, so that a peer that never reads costs no
@@ -30,30 +30,30 @@ export const TRANSPORT_LIMITS: TransportLimits = {
 }
 
 /**
- * Carries bodies between named nodes. While a link is up, it is FIFO for each ordered pair. A break may lose
+ * Carries payloads between named nodes. While a link is up, it is FIFO for each ordered pair. A break may lose
  * everything. Nothing is ever reordered or duplicated.
  */
 export interface Transport {
   readonly self: string
   /**
-   * Queues one frame body, which the caller must not write to again. Everything queued for one peer in a turn
-   * of the event loop leaves in one socket write, at the end of the turn or at `flush`.
+   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in a turn
+   * of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
    *
-   * @returns false, and drops the body, if the peer is unknown, the body is too long or the link's queue is
+   * @returns false, and drops the payload, if the peer is unknown, the payload is too long or the link's queue is
    * full. A full queue also breaks the link, so that a peer never sees a gap without an `onDown`. True
-   * promises nothing: only a reply tells that a body has arrived.
+   * promises nothing: only a reply tells that a payload has arrived.
    */
-  send(to: string, body: Uint8Array): boolean
+  send(to: string, payload: Uint8Array): boolean
   /** Returns how many bytes wait for this peer. A sender can hold back, so that the link does not break. */
   waitingBytes(to: string): number
   /** Stops or resumes reading from a peer that has dialled us. Absent: this network cannot do that. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Breaks the link from a peer, as a `FrameError` from `onBody` would: for a body that is handled later.
+   * Breaks the link from a peer, as a `FrameError` from `onPayload` would: for a payload that is handled later.
    * Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
    */
   refuse?(peer: string, reason: string): void
-  /** Writes what this turn has queued now, for a runtime that drains its outbox once per turn. */
+  /** Writes what this iteration has queued now, for a runtime that drains its outbox once per iteration. */
   flush(): void
   /**
    * Sets where a peer can be dialled; null forgets it and closes the link. nats and memory need no addresses.
@@ -72,10 +72,10 @@ export interface Transport {
  * sense by itself.
  */
 export interface TransportGroups {
-  /** Lets this node hear, by `onBody`, what others send to the group. */
+  /** Lets this node hear, by `onPayload`, what others send to the group. */
   join(group: string): void
-  /** @returns false if nothing was sent, because the body is too long or too much waits. */
-  send(group: string, body: Uint8Array): boolean
+  /** @returns false if nothing was sent, because the payload is too long or too much waits. */
+  send(group: string, payload: Uint8Array): boolean
 }
 
 /**
@@ -84,14 +84,14 @@ export interface TransportGroups {
  */
 export interface TransportEvents {
   /**
-   * `body` may be a view of a larger buffer: copy any part that you keep for long. Nobody writes to it.
+   * `payload` may be a view of a larger buffer: copy any part that you keep for long. Nobody writes to it.
    *
-   * A handler throws `FrameError` if the body is malformed. The link is then broken (`onProtocolError`,
+   * A handler throws `FrameError` if the payload is malformed. The link is then broken (`onProtocolError`,
    * `onDown`), and nothing else suffers. Any other error is a bug and ends the process.
    *
    * `principal` has proved to be the sender. It is `ANYBODY` if no proof is asked for.
    */
-  onBody(from: string, body: Uint8Array, principal: Principal): void
+  onPayload(from: string, payload: Uint8Array, principal: Principal): void
   /**
    * A link to or from this peer broke, and everything in flight may be lost. It is repeated while messages
    * for the peer cannot leave.

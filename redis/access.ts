@@ -1,4 +1,4 @@
-/** Logins at this door. If the cluster has no users, everybody is `default` and may do everything. */
+/** Logins at this listener. If the cluster has no users, everybody is `default` and may do everything. */
 
 import { ANYBODY, type Principal } from '../protocol/access.ts'
 import type { ClientSocket } from './ports.ts'

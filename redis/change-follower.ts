@@ -55,7 +55,7 @@ interface Progress {
   nextProbeAtMs: number
 }
 
-interface FollowerDoor {
+interface FollowerListener {
   readonly store: RedisStore
   readonly topology: Topology
   readonly proxies: boolean
@@ -84,7 +84,7 @@ export class ChangeFollower {
   readonly listeners: ChangeListener[] = []
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
-  readonly #door: FollowerDoor
+  readonly #listener: FollowerListener
   #feed: ChangeFeed | null = null
   #ticker: Timer | null = null
   #neededAtMs = 0
@@ -101,9 +101,9 @@ export class ChangeFollower {
   #waiting: (() => void)[] = []
   #closed = false
 
-  constructor(door: FollowerDoor) {
-    this.#door = door
-    this.isSupported = door.store.view.hasChains
+  constructor(listener: FollowerListener) {
+    this.#listener = listener
+    this.isSupported = listener.store.view.hasChains
   }
 
   /** Begins to follow the changes, unless it does so already. */
@@ -111,7 +111,7 @@ export class ChangeFollower {
     this.#neededAtMs = this.#nowMs
     if (this.#ticker !== null || this.#closed) return
     this.#beginByMs = this.#nowMs + BEGIN_MS
-    this.#ticker = this.#door.ports.timers.every(TICK_MS, () => this.#onTick())
+    this.#ticker = this.#listener.ports.timers.every(TICK_MS, () => this.#onTick())
     this.#probeChains()
   }
 
@@ -141,11 +141,11 @@ export class ChangeFollower {
   }
 
   get #nowMs(): number {
-    return this.#door.ports.timers.nowMs()
+    return this.#listener.ports.timers.nowMs()
   }
 
   get #wanted(): readonly ChainConfig[] {
-    const { proxies, store, topology } = this.#door
+    const { proxies, store, topology } = this.#listener
     if (proxies) return store.chains.filter(({ removed }) => !removed)
     return topology.routes.filter(({ isReader }) => isReader).map(({ config }) => config)
   }
@@ -203,7 +203,7 @@ export class ChangeFollower {
     for (const chain of this.#progress.keys()) {
       if (wanted.some((config) => config.chain === chain)) continue
       this.#progress.delete(chain)
-      if (configOf(this.#door.store, chain)?.removed) continue
+      if (configOf(this.#listener.store, chain)?.removed) continue
       this.#feed?.remove(chain)
       this.#lose(chain)
     }
@@ -221,17 +221,17 @@ export class ChangeFollower {
       }
       this.#progress.set(chain, progress)
       if (this.isSupported && progress.probe === null && nowMs >= progress.nextProbeAtMs)
-        this.#probe(config, progress).catch(this.#door.onBug)
+        this.#probe(config, progress).catch(this.#listener.onBug)
     }
   }
 
   get #followsAll(): boolean {
-    return this.#door.proxies && rangesHaveAll(this.#followed, ALL_SLOTS)
+    return this.#listener.proxies && rangesHaveAll(this.#followed, ALL_SLOTS)
   }
 
   /** Reads the commit point of a chain. The chain refuses if its slots are not those of `config`. */
   async #probe(config: ChainConfig, progress: Progress): Promise<void> {
-    const { store } = this.#door
+    const { store } = this.#listener
     const { chain } = config
     const probe: Progress['probe'] = { beganAtMs: this.#nowMs, at: null }
     progress.probe = probe
@@ -291,7 +291,7 @@ export class ChangeFollower {
   }
 
   #openFeed(): ChangeFeed {
-    const { store, ports, onBug } = this.#door
+    const { store, ports, onBug } = this.#listener
     const feed: ChangeFeed = new ChangeFeed([], {
       prefix: ALL,
       waitMs: WAIT_MS,
@@ -319,7 +319,7 @@ export class ChangeFollower {
 
   /** Passes the changes on as client work, so that they share the event loop with the connections. */
   async #passOn(feed: ChangeFeed): Promise<void> {
-    const queue = this.#door.store.scheduler.queue()
+    const queue = this.#listener.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {
       let next: FeedItem | null = first
       this.#holdsChange = true

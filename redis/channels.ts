@@ -46,7 +46,7 @@ export function isOfEvents(kind: Kind, name: string): boolean {
 }
 
 export class Channels {
-  readonly #tellOthers: (body: Uint8Array) => void
+  readonly #tellOthers: (payload: Uint8Array) => void
   readonly #scheduler: Scheduler
   readonly #deliveries: Deliveries
   #patternSubscriptions = 0
@@ -66,7 +66,7 @@ export class Channels {
   /** Called when the first client may have subscribed to keyspace events. */
   onEventsWanted: () => void = () => {}
 
-  constructor(tellOthers: (body: Uint8Array) => void, scheduler: Scheduler) {
+  constructor(tellOthers: (payload: Uint8Array) => void, scheduler: Scheduler) {
     this.#tellOthers = tellOthers
     this.#scheduler = scheduler
     this.#deliveries = new Deliveries(scheduler, {
@@ -130,25 +130,25 @@ export class Channels {
   }
 
   /** Sends a message that `messageBytes` has made to all servers. @returns as `tell` does. */
-  publish(body: Uint8Array): number {
-    this.#tellOthers(body)
-    return this.onTold(body)
+  publish(payload: Uint8Array): number {
+    this.#tellOthers(payload)
+    return this.onTold(payload)
   }
 
   /**
    * Publishes a message that cannot be delivered at once, and resolves to the number of its receivers here.
    * So its publisher is held back. Null: nothing was done, because `publish` is quick.
    */
-  publishSlowly(body: Uint8Array): Promise<number> | null {
-    const message = messageIn(body)
+  publishSlowly(payload: Uint8Array): Promise<number> | null {
+    const message = messageIn(payload)
     if (message === null || !this.#mustWait(message)) return null
-    this.#tellOthers(body)
+    this.#tellOthers(payload)
     return new Promise((resolve) => this.#deliveries.add(message, resolve))
   }
 
   /** Handles a message from another server. @returns as `tell` does. */
-  onTold(body: Uint8Array): number {
-    const message = messageIn(body)
+  onTold(payload: Uint8Array): number {
+    const message = messageIn(payload)
     return message === null ? 0 : this.tell(message.kind, message.channel, message.payload)
   }
 
@@ -233,21 +233,24 @@ export function messageBytes(
   message: Uint8Array,
 ): Uint8Array {
   checkName(kind, channel)
-  const body = new Uint8Array(HEAD_BYTES + channel.length + message.length)
-  body[0] = PUBLISHED.indexOf(kind)
-  new DataView(body.buffer).setUint32(1, channel.length)
-  for (let i = 0; i < channel.length; i++) body[HEAD_BYTES + i] = channel.charCodeAt(i)
-  body.set(message, HEAD_BYTES + channel.length)
-  return body
+  const payload = new Uint8Array(HEAD_BYTES + channel.length + message.length)
+  payload[0] = PUBLISHED.indexOf(kind)
+  new DataView(payload.buffer).setUint32(1, channel.length)
+  for (let i = 0; i < channel.length; i++) payload[HEAD_BYTES + i] = channel.charCodeAt(i)
+  payload.set(message, HEAD_BYTES + channel.length)
+  return payload
 }
 
 /** Reads what `messageBytes` has made; null: these are other bytes. */
-function messageIn(body: Uint8Array): Message | null {
-  const kind = PUBLISHED[body[0] ?? -1]
-  if (kind === undefined || body.length < HEAD_BYTES) return null
-  const length = Math.min(new DataView(body.buffer, body.byteOffset).getUint32(1), body.length - HEAD_BYTES)
-  const channel = Buffer.from(body.buffer, body.byteOffset + HEAD_BYTES, length).toString('latin1')
-  return { kind, channel, payload: body.subarray(HEAD_BYTES + length) }
+function messageIn(payload: Uint8Array): Message | null {
+  const kind = PUBLISHED[payload[0] ?? -1]
+  if (kind === undefined || payload.length < HEAD_BYTES) return null
+  const length = Math.min(
+    new DataView(payload.buffer, payload.byteOffset).getUint32(1),
+    payload.length - HEAD_BYTES,
+  )
+  const channel = Buffer.from(payload.buffer, payload.byteOffset + HEAD_BYTES, length).toString('latin1')
+  return { kind, channel, payload: payload.subarray(HEAD_BYTES + length) }
 }
 
 function finish(delivery: Delivery): number {

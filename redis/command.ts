@@ -1,4 +1,4 @@
-/** What the door knows about a command: its arguments, where its keys are, and how it is carried out. */
+/** What the listener knows about a command: its arguments, where its keys are, and how it is carried out. */
 
 import { refuseKey } from '../chain/refusals.ts'
 import { asKey, type Key } from '../protocol/ids.ts'

@@ -7,7 +7,7 @@ import type { Principal } from '../protocol/access.ts'
 import { remoteText } from '../protocol/address.ts'
 import type { WorkQueue } from '../server/scheduler.ts'
 import type { HeldBytes } from '../transport/held-bytes.ts'
-import { tlsSpeakerIn } from '../transport/tls-mistakes.ts'
+import { tlsDriverIn } from '../transport/tls-mistakes.ts'
 import { ClientState } from './client-state.ts'
 import { type Command, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
@@ -18,7 +18,7 @@ import { commandOf } from './registry.ts'
 import { ReplyError, RequestError } from './reply-error.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
-import type { Answer, DoorServices, RedisSession, Serve, SessionCommand } from './session.ts'
+import type { Answer, ListenerServices, RedisSession, Serve, SessionCommand } from './session.ts'
 import { refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
 import type { Strangers } from './strangers.ts'
@@ -26,8 +26,8 @@ import type { Strangers } from './strangers.ts'
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
-/** The parts of a door that a connection needs, besides those that commands may use. */
-export interface ConnectionDoor extends DoorServices {
+/** The parts of a listener that a connection needs, besides those that commands may use. */
+export interface ConnectionListener extends ListenerServices {
   /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
   readonly reply: ReplyWriter
   readonly strangers: Strangers
@@ -43,7 +43,7 @@ export interface ConnectionDoor extends DoorServices {
 
 export class Connection extends ClientState implements RedisSession {
   readonly id: number
-  readonly door: ConnectionDoor
+  readonly listener: ConnectionListener
   readonly remote: string
   readonly local: string
   readonly follows: boolean
@@ -71,16 +71,20 @@ export class Connection extends ClientState implements RedisSession {
   /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
-  constructor(door: ConnectionDoor, socket: ClientSocket, { id, follows }: { id: number; follows: boolean }) {
+  constructor(
+    listener: ConnectionListener,
+    socket: ClientSocket,
+    { id, follows }: { id: number; follows: boolean },
+  ) {
     super()
-    this.door = door
+    this.listener = listener
     this.id = id
     this.follows = follows
     this.#socket = socket
-    this.openedMs = door.ports.timers.nowMs()
+    this.openedMs = listener.ports.timers.nowMs()
     this.lastActiveMs = this.openedMs
-    this.queue = door.store.scheduler.queue(() => this.#work())
-    this.#principal = door.access.initial
+    this.queue = listener.store.scheduler.queue(() => this.#work())
+    this.#principal = listener.access.initial
     this.pipeline = new Pipeline(this, this.#reader, () => {
       if (!this.#working) this.queue.wake()
     })
@@ -96,7 +100,7 @@ export class Connection extends ClientState implements RedisSession {
   /** Limits the time for the login. A client that has logged in may be silent for days. */
   #expectLogin(): void {
     if (this.principal !== null) return
-    this.door.strangers.add(this, (reason) => {
+    this.listener.strangers.add(this, (reason) => {
       if (this.principal === null) this.giveUp(reason)
     })
   }
@@ -104,19 +108,19 @@ export class Connection extends ClientState implements RedisSession {
   /** The user who logged in, or whom the certificate names. That user may be created later. */
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
-    const known = this.door.access.identify?.(this.#socket) ?? null
-    if (known === null || this.door.takePlace(this, known)) this.#principal = known
+    const known = this.listener.access.identify?.(this.#socket) ?? null
+    if (known === null || this.listener.takePlace(this, known)) this.#principal = known
     else this.giveUp(TOO_MANY_OF_USER)
     return this.#principal
   }
 
   /** @throws {ReplyError} the user has too many connections. */
   set principal(principal: Principal | null) {
-    if (!this.door.takePlace(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
-    if (principal !== this.#principal) this.door.tracking.onRightsChanged(this)
+    if (!this.listener.takePlace(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
     if (principal === null) this.#expectLogin()
-    else this.door.strangers.forget(this)
+    else this.listener.strangers.forget(this)
   }
 
   get inputBytes(): number {
@@ -133,21 +137,21 @@ export class Connection extends ClientState implements RedisSession {
     return this.#socket.writableLength
   }
 
-  /** Closes the connection in a later turn, because the caller may be in the middle of its work. */
+  /** Closes the connection in a later iteration, because the caller may be in the middle of its work. */
   giveUp(reason: string): void {
-    this.door.ports.nextIteration(() => {
+    this.listener.ports.nextIteration(() => {
       if (this.#closed) return
-      this.door.onProtocolError(this.remote, reason)
+      this.listener.onProtocolError(this.remote, reason)
       this.kill()
     })
   }
 
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#broken !== null) return
-    this.lastActiveMs = this.door.ports.timers.nowMs()
-    const mistake = this.lastCommand === 'NULL' ? tlsSpeakerIn(chunk) : null
+    this.lastActiveMs = this.listener.ports.timers.nowMs()
+    const mistake = this.lastCommand === 'NULL' ? tlsDriverIn(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
-    this.door.statistics.inputBytes += chunk.length
+    this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
     this.#isQueued = true
     this.queue.run()
@@ -164,20 +168,20 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#closed) return
     this.#closed = true
     this.queue.isAbandoned = true
-    this.door.strangers.forget(this)
+    this.listener.strangers.forget(this)
     this.pipeline.clear()
     this.#held = null
     this.multi.clear()
-    this.door.inputBytes -= this.#countedInput
+    this.listener.inputBytes -= this.#countedInput
     this.#countedInput = 0
-    this.door.onClosed(this)
+    this.listener.onClosed(this)
   }
 
   /** Handles requests and writes replies, as far as possible now. */
   #work(): void {
     if (this.#closed) return
     this.#isQueued = false
-    const { reply } = this.door
+    const { reply } = this.listener
     this.#working = true
     reply.protocol = this.protocol
     try {
@@ -186,7 +190,7 @@ export class Connection extends ClientState implements RedisSession {
       // The fault is in no command, so it is unknown which requests have been sent or answered.
       reply.rewind(0)
       this.kill()
-      this.door.host.errorFor(error)
+      this.listener.host.errorFor(error)
     } finally {
       this.#working = false
       this.#flush(reply)
@@ -238,7 +242,7 @@ export class Connection extends ClientState implements RedisSession {
    */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void {
     if (mode === 'skip-next' && this.#replies === 'none') return
-    const { reply } = this.door
+    const { reply } = this.listener
     if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
     else this.#flush(reply)
     this.#replies = mode === 'skip-next' ? 'none-yet' : mode
@@ -263,9 +267,9 @@ export class Connection extends ClientState implements RedisSession {
 
   #endIfBroken(reply: ReplyWriter): void {
     if (this.#broken === null || !this.#isIdle) return
-    this.door.statistics.protocolErrors++
-    this.door.refuse(reply, `ERR Protocol error: ${this.#broken}`)
-    this.door.onProtocolError(this.remote, this.#broken)
+    this.listener.statistics.protocolErrors++
+    this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
+    this.listener.onProtocolError(this.remote, this.#broken)
     this.end()
   }
 
@@ -281,7 +285,7 @@ export class Connection extends ClientState implements RedisSession {
       this.#answer = null
       this.#task = false
       reply.protocol = this.protocol
-      this.door.answer(reply, () => answer(reply))
+      this.listener.answer(reply, () => answer(reply))
     }
     return !this.#task && this.pipeline.advance(reply)
   }
@@ -291,7 +295,7 @@ export class Connection extends ClientState implements RedisSession {
     let atOnce = false
     try {
       const command = commandOf(args)
-      this.door.admit(this, command, args)
+      this.listener.admit(this, command, args)
       atOnce = MultiState.isAtOnce(command)
       refuseWhileSubscribed(this, command, args)
       if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
@@ -308,29 +312,29 @@ export class Connection extends ClientState implements RedisSession {
       if (!this.#isIdle)
         return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
       if (isBrowsers(args)) {
-        this.door.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
+        this.listener.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
         this.kill()
         return true
       }
       if (!atOnce) this.multi.spoil()
-      this.door.refuse(reply, message)
+      this.listener.refuse(reply, message)
       return this.#taken(false)
     }
   }
 
   /** Counts a request. CLIENT CACHING holds for the next request other than CLIENT, or its transaction. */
   #taken(isClient: boolean): true {
-    this.door.statistics.commands++
+    this.listener.statistics.commands++
     if (!isClient && !this.multi.isOpen) this.caching = null
     return true
   }
 
   /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
   #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
-    if (command.isQueued?.(this.door) === false)
+    if (command.isQueued?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')
     const keys = keysOf(command, args)
-    if (keys.length > 0) this.door.routeFor(this, command, keys)
+    if (keys.length > 0) this.listener.routeFor(this, command, keys)
     this.multi.queue({ command, args: args.keep() })
     reply.simple('QUEUED')
     return true
@@ -350,7 +354,7 @@ export class Connection extends ClientState implements RedisSession {
       if (task instanceof Promise) this.#start(task)
     } catch (error) {
       reply.rewind(begun)
-      throw this.door.host.errorFor(error)
+      throw this.listener.host.errorFor(error)
     }
     return true
   }
@@ -362,32 +366,38 @@ export class Connection extends ClientState implements RedisSession {
       this.queue.wake()
     }
     const fail = (error: unknown) => {
-      const { message } = this.door.host.errorFor(error)
-      end((reply) => this.door.refuse(reply, message))
+      const { message } = this.listener.host.errorFor(error)
+      end((reply) => this.listener.refuse(reply, message))
     }
-    task.then(end, fail).catch(this.door.onBug)
+    task.then(end, fail).catch(this.listener.onBug)
   }
 
   #flush(reply: ReplyWriter): void {
     if (reply.length === 0) return
     if (this.#isSilent) return reply.reset(false)
     if (!this.#closed && !this.#socket.destroyed) {
-      this.door.statistics.outputBytes += reply.length
+      this.listener.statistics.outputBytes += reply.length
       this.#socket.write(reply.written)
     }
     // The kernel nearly always takes the bytes at once. If not, the socket still needs this buffer.
     reply.reset(this.#socket.writableLength > 0)
-    if (this.#socket.writableLength > 0) this.door.unread.look(this)
+    if (this.#socket.writableLength > 0) this.listener.unread.look(this)
   }
 
   /** Stops reading from the socket while too many requests wait, and counts their bytes. */
   #balance(): void {
     if (this.#closed) return
     const bytes = this.inputBytes
-    this.door.inputBytes += bytes - this.#countedInput
+    this.listener.inputBytes += bytes - this.#countedInput
     this.#countedInput = bytes
-    if (this.door.inputBytes > LIMITS.inputBytesMax && bytes > LIMITS.inputBytesMax / LIMITS.connectionsMax) {
-      this.door.onProtocolError(this.remote, 'too many bytes of requests wait in all connections together')
+    if (
+      this.listener.inputBytes > LIMITS.inputBytesMax &&
+      bytes > LIMITS.inputBytesMax / LIMITS.connectionsMax
+    ) {
+      this.listener.onProtocolError(
+        this.remote,
+        'too many bytes of requests wait in all connections together',
+      )
       return this.kill()
     }
     const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
@@ -404,13 +414,13 @@ export class Connection extends ClientState implements RedisSession {
   say(write: (reply: ReplyWriter) => void): void {
     if (this.#closed || this.#ending) return
     // Keep the order: replies that were just written have not been sent yet.
-    if (this.#working && !this.#isSilent) return write(this.door.reply)
+    if (this.#working && !this.#isSilent) return write(this.listener.reply)
     const reply = new ReplyWriter(256)
     reply.protocol = this.protocol
     write(reply)
     this.#socket.write(reply.written)
     if (this.#socket.writableLength > LIMITS.outputBytesMax) this.kill()
-    else if (this.#socket.writableLength > 0) this.door.unread.look(this)
+    else if (this.#socket.writableLength > 0) this.listener.unread.look(this)
   }
 
   reset(): void {
@@ -420,19 +430,19 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#replies === 'none') this.setReplies('all')
     this.readOnly = false
     this.area = areaOf(0)
-    this.door.tracking.end(this)
-    this.principal = this.door.access.initial
-    this.door.channels.forget(this)
+    this.listener.tracking.end(this)
+    this.principal = this.listener.access.initial
+    this.listener.channels.forget(this)
   }
 
   end(): void {
     if (this.#ending) return
     this.#ending = true
-    this.door.ports.nextIteration(() => {
+    this.listener.ports.nextIteration(() => {
       // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.end()
       this.#socket.resume()
-      this.door.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+      this.listener.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
     })
   }
 

@@ -1,5 +1,5 @@
 /**
- * Redis's numbered databases: SELECT 1, or `/1` in a URL. They exist only if the door answers for all chains;
+ * Redis's numbered databases: SELECT 1, or `/1` in a URL. They exist only if the listener answers for all chains;
  * cluster clients have database 0 alone, as in Redis. The keys of database 1 begin with `redis-db-1/` in the
  * store. Database 0 holds all other keys.
  */

@@ -16,7 +16,7 @@ import { slotsOf } from './chain-access.ts'
 import type { ChangeListener } from './change-follower.ts'
 import { inDatabase } from './databases.ts'
 import { latin1 } from './numbers.ts'
-import type { DoorServices } from './session.ts'
+import type { ListenerServices } from './session.ts'
 
 /**
  * Subscribers are disconnected whenever the changes of a chain have not been confirmed for this long. An
@@ -69,12 +69,15 @@ export function eventClasses(text: string): string | null {
   return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
 }
 
-type EventsDoor = Pick<DoorServices, 'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'>
+type EventsListener = Pick<
+  ListenerServices,
+  'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'
+>
 
 export class KeyspaceEvents implements ChangeListener {
   /** The value of `notify-keyspace-events`. */
   classes: string
-  readonly #door: EventsDoor
+  readonly #listener: EventsListener
   /** The chains that were reported at the last tick. */
   #before: readonly ChainConfig[] = []
   /** When the subscribers were last disconnected, or the first of them came. */
@@ -82,23 +85,23 @@ export class KeyspaceEvents implements ChangeListener {
   /** The last change of each chain. */
   readonly #last = new Map<ChainId, ReadChange>()
 
-  constructor(door: EventsDoor) {
-    this.#door = door
-    this.classes = door.changes.isSupported ? 'AKE' : ''
-    door.channels.onEventsWanted = () => {
+  constructor(listener: EventsListener) {
+    this.#listener = listener
+    this.classes = listener.changes.isSupported ? 'AKE' : ''
+    listener.channels.onEventsWanted = () => {
       this.#before = this.#reported
-      this.#sinceMs = door.ports.timers.nowMs()
-      door.changes.begin()
+      this.#sinceMs = listener.ports.timers.nowMs()
+      listener.changes.begin()
     }
   }
 
   get isListening(): boolean {
-    return this.#door.channels.eventsWanted
+    return this.#listener.channels.eventsWanted
   }
 
   /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
   get #reported(): readonly ChainConfig[] {
-    const { proxies, store, topology } = this.#door
+    const { proxies, store, topology } = this.#listener
     if (proxies) return store.chains.filter(({ removed }) => !removed)
     const { routes, leadsAny } = topology
     return routes
@@ -108,7 +111,7 @@ export class KeyspaceEvents implements ChangeListener {
 
   onChanges(items: readonly FeedItem[]): void {
     if (!this.isListening) return
-    const reported = this.#door.proxies ? null : this.#checkReported()
+    const reported = this.#listener.proxies ? null : this.#checkReported()
     for (const { chain, change } of items) {
       const last = this.#last.get(chain)
       this.#last.set(chain, change)
@@ -125,12 +128,12 @@ export class KeyspaceEvents implements ChangeListener {
 
   /** A proxy has promised the events of all slots; another server those of the chains that it reports. */
   onBegun(added: ChainId | null): void {
-    if (this.#door.proxies || this.#reported.some(({ chain }) => chain === added))
+    if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
       this.#disconnect('it has subscribed before this server followed all its chains')
   }
 
   onTick(): void {
-    const { changes, ports } = this.#door
+    const { changes, ports } = this.#listener
     const reported = this.#checkReported()
     if (ports.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
@@ -140,14 +143,14 @@ export class KeyspaceEvents implements ChangeListener {
   /** Returns the chains that are reported now. It disconnects the subscribers if slots have left them. */
   #checkReported(): readonly ChainConfig[] {
     const reported = this.#reported
-    if (!this.#door.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
+    if (!this.#listener.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
       this.#disconnect('another server reports some of them now')
     this.#before = reported
     return reported
   }
 
   #disconnect(reason: string): void {
-    const { changes, channels, ports } = this.#door
+    const { changes, channels, ports } = this.#listener
     this.#sinceMs = ports.timers.nowMs()
     // Where there are no events at all, a subscriber of `*` only wants what is published.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
@@ -155,7 +158,7 @@ export class KeyspaceEvents implements ChangeListener {
   }
 
   #tell(change: ReadChange): void {
-    const { channels, proxies } = this.#door
+    const { channels, proxies } = this.#listener
     const { database, name } = proxies ? inDatabase(change.key) : { database: '0', name: change.key }
     for (const event of eventsOf(change)) {
       if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue

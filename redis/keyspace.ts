@@ -21,7 +21,7 @@ import { endOfDatabase, inDatabase, isOfOthers, NUMBERED } from './databases.ts'
 import { failureText } from './failures.ts'
 import { readableWithin } from './permissions.ts'
 import { ReplyError, SLOT_DOWN } from './reply-error.ts'
-import { type DoorServices, isReplica, type RedisSession } from './session.ts'
+import { isReplica, type ListenerServices, type RedisSession } from './session.ts'
 import type { Route } from './topology.ts'
 
 export interface KeyRange {
@@ -41,19 +41,19 @@ const PAGE_KEYS_MIN = 16
 const ALL = asKey('')
 
 /** The chains whose keys clients find at this port. */
-export function shownRoutes(session: Pick<RedisSession, 'door' | 'follows'>): readonly Route[] {
-  const { routes } = session.door.topology
-  if (session.door.proxies) return routes
+export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>): readonly Route[] {
+  const { routes } = session.listener.topology
+  if (session.listener.proxies) return routes
   return routes.filter(({ isHead, isReader }) => (isReplica(session) ? isReader && !isHead : isHead))
 }
 
 export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
-  session.door.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
+  session.listener.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
 
 export const SLOTS_LEFT = 'ERR some slots have left this server during the scan; begin it again'
 
 /** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
-function chainsOf({ store, proxies }: DoorServices, slots: readonly SlotRange[]): ChainConfig[] {
+function chainsOf({ store, proxies }: ListenerServices, slots: readonly SlotRange[]): ChainConfig[] {
   const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
   if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
@@ -61,11 +61,11 @@ function chainsOf({ store, proxies }: DoorServices, slots: readonly SlotRange[])
   throw new ReplyError(SLOTS_LEFT)
 }
 
-const readPage = ({ store }: DoorServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
+const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
   ask<ReadResult>(store, (done) => store.read(chain, command, done))
 
 /** Turns an error of the store into the reply to a read, which may be repeated. Other errors stay. */
-export function asReplyError({ topology }: DoorServices, error: unknown): unknown {
+export function asReplyError({ topology }: ListenerServices, error: unknown): unknown {
   if (!(error instanceof StoreError)) return error
   const { message } = error
   const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
@@ -74,16 +74,16 @@ export function asReplyError({ topology }: DoorServices, error: unknown): unknow
 
 /** Reads the keys of all databases in byte order, under their names in the store. */
 export async function* storedKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
-  const { door, queue } = session
+  const { listener, queue } = session
   const { slots, after: from = null, count = PAGE_KEYS } = range
   const prefix = asKey(range.prefix ?? '')
   // Keys are spread evenly, so each chain is asked for a little more than its share.
-  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(door, slots).length))
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, slots).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAll(
-    mapOf(door.store, () => chainsOf(door, slots).map(({ chain }) => chain)),
-    (chain, after, lastMove) => readPage(door, chain, { type: 'scan', prefix, after, limit, lastMove }),
-    { timers: door.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
+    mapOf(listener.store, () => chainsOf(listener, slots).map(({ chain }) => chain)),
+    (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
+    { timers: listener.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
   )
   try {
     for await (const item of scan) {
@@ -92,7 +92,7 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
       if (slots === ALL_SLOTS || rangesHave(slots, slotOf(item.key))) yield item
     }
   } catch (error) {
-    throw asReplyError(door, error)
+    throw asReplyError(listener, error)
   }
 }
 
@@ -101,7 +101,7 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
  * that neither cursors nor time tell how many others there are.
  */
 export async function* databaseKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
-  const skipsOthers = session.door.proxies && session.area === ''
+  const skipsOthers = session.listener.proxies && session.area === ''
   let after = range.after ?? null
   for (const prefix of readableWithin(session.principal, asKey(session.area + (range.prefix ?? '')))) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
@@ -127,29 +127,29 @@ const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
  * of a move, or some keys are of other databases than 0.
  */
 export async function totalOfChains(session: RedisSession): Promise<number | null> {
-  const { door } = session
+  const { listener } = session
   const countIn = async (config: ChainConfig) => {
     const pageOf = (prefix: Key, after: Key | null) => {
       const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveOf(config) } as const
-      return readPage(door, config.chain, command).catch((error: unknown) => {
+      return readPage(listener, config.chain, command).catch((error: unknown) => {
         if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
-        throw asReplyError(door, error)
+        throw asReplyError(listener, error)
       })
     }
     const [page, numbered] = await Promise.all([
       pageOf(ALL, LAST_KEY),
-      door.proxies ? pageOf(NUMBERED, null) : null,
+      listener.proxies ? pageOf(NUMBERED, null) : null,
     ])
-    const hasOthers = door.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
+    const hasOthers = listener.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
-  return sumOf(await Promise.all(chainsOf(door, shownSlots(session)).map(countIn)))
+  return sumOf(await Promise.all(chainsOf(listener, shownSlots(session)).map(countIn)))
 }
 
 /** Returns the number of keys by this server's replicas, without asking anybody; null: it is not known. */
 export function totalHere(session: RedisSession): number | null {
-  if (session.door.proxies) return null
-  return sumOf(shownRoutes(session).map(({ chain }) => session.door.store.keyCount(chain)))
+  if (session.listener.proxies) return null
+  return sumOf(shownRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
 }
 
 const sumOf = (counts: readonly (number | null)[]): number | null =>
@@ -166,7 +166,7 @@ export async function countsByDatabase(
   let scanned = 0
   for await (const { key } of storedKeys(session, { slots: shownSlots(session) })) {
     if (++scanned > scannedMax) return null
-    const database = session.door.proxies ? inDatabase(key).database : '0'
+    const database = session.listener.proxies ? inDatabase(key).database : '0'
     counts.set(database, (counts.get(database) ?? 0) + 1)
   }
   return counts

@@ -1,4 +1,4 @@
-/** The replicas of this server, as a store for the Redis door. */
+/** The replicas of this server, as a store for the Redis listener. */
 import { isHead } from '../chain/state.ts'
 import { newestOf } from '../chain/write-path.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -68,12 +68,12 @@ export class LocalStore implements RedisStore {
     inStore(() => this.#server.local.changes(chain, command, done))
   }
 
-  tellOthers(body: Uint8Array): void {
-    this.#server.doors.tell(body)
+  tellOthers(payload: Uint8Array): void {
+    this.#server.listeners.tell(payload)
   }
 
-  set onTold(onTold: (body: Uint8Array) => void) {
-    this.#server.doors.onTold = onTold
+  set onTold(onTold: (payload: Uint8Array) => void) {
+    this.#server.listeners.onTold = onTold
   }
 
   keyCount(chain: ChainId): number | null {

@@ -66,7 +66,7 @@ const withArguments = (request: KeyedRequest): Request =>
 export function writeOf(work: Work, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)
   const { command, args, keys } = work.requests[0] as KeyedRequest
-  const options = command.name === 'set' ? readSetOptions(args, 3, session.door.wallMs()) : null
+  const options = command.name === 'set' ? readSetOptions(args, 3, session.listener.wallMs()) : null
   if (options?.get === false) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
@@ -86,21 +86,21 @@ function programOf({ keys, watched, isTracked }: Work, requests: readonly Reques
  * repeated at the chain of that key.
  */
 export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
-  const { door } = session
+  const { listener } = session
   const wanted: Key[] = []
   const use = (key: Key) => {
     wanted.push(key)
     throw new ProgramStopped('ERR the script needs a key')
   }
-  const undeclared = { isOnlyChain: door.topology.isOneChain, use }
+  const undeclared = { isOnlyChain: listener.topology.isOneChain, use }
   const state = {
     newest: () => null,
     newestFrom: () => [],
     seq: NO_SEQ,
-    wallMs: asMillis(door.wallMs()),
+    wallMs: asMillis(listener.wallMs()),
     undeclared,
   }
-  const { reply } = runProgram(programOf(work, work.requests, session), state, door.host)
+  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.host)
   return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
 }
 

@@ -25,7 +25,7 @@ import { type InputPositions, RefusedWrites } from './refused-writes.ts'
 import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
-import type { Done, DoorServices, RedisSession, Transaction } from './session.ts'
+import type { Done, ListenerServices, RedisSession, Transaction } from './session.ts'
 import { LIMITS } from './settings.ts'
 import type { WriteLane } from './store.ts'
 import type { Route } from './topology.ts'
@@ -55,7 +55,7 @@ const REFUSALS_IN_ROW_MAX = 16
 
 export class Pipeline {
   readonly #session: RedisSession
-  readonly #door: DoorServices
+  readonly #listener: ListenerServices
   readonly #answered: () => void
   readonly #lane: WriteLane
   readonly #refused: RefusedWrites
@@ -70,9 +70,9 @@ export class Pipeline {
   /** The store calls `answered` from inside, so that function must not call the store. */
   constructor(session: RedisSession, input: InputPositions, answered: () => void) {
     this.#session = session
-    this.#door = session.door
+    this.#listener = session.listener
     this.#answered = answered
-    this.#lane = session.door.store.openLane()
+    this.#lane = session.listener.store.openLane()
     this.#refused = new RefusedWrites(input)
   }
 
@@ -109,8 +109,8 @@ export class Pipeline {
       this.#readsInRow = 0
     } else if (last?.isAtHead) {
       // This client writes here, so it takes this server for the master: its map is old.
-      if (!isHead && !this.#session.readOnly && !this.#door.proxies)
-        throw new ReplyError(this.#door.topology.redirection(keys[0] as Key))
+      if (!isHead && !this.#session.readOnly && !this.#listener.proxies)
+        throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
     } else return this.#addRead(command, args, keys, chain)
@@ -188,7 +188,7 @@ export class Pipeline {
   #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
     this.#refused.check(keys)
     try {
-      return this.#door.routeFor(this.#session, command, keys)
+      return this.#listener.routeFor(this.#session, command, keys)
     } catch (error) {
       if (error instanceof ReplyError && isWrite(command)) this.#refused.note(error.message, keys[0] as Key)
       throw error
@@ -242,7 +242,7 @@ export class Pipeline {
     const last = this.#batches.at(-1)
     if (last === undefined) return this.#growing === null
     // Each connection of a busy user goes on with one write at a time, which leaves room for other users.
-    if (this.#door.writesOnWay.isFull(this.#session.principal)) return false
+    if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
     return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
   }
 
@@ -254,14 +254,14 @@ export class Pipeline {
     const readsOneValue =
       keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
     if (!readsOneValue || this.#readsInRow >= LIMITS.readsBehindWriteMax) return false
-    const bytes = this.#door.store.sizeAtHead(chain, keys[0] as Key)
+    const bytes = this.#listener.store.sizeAtHead(chain, keys[0] as Key)
     return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
   }
 
   /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
   #send(batch: Batch): void {
     const session = this.#session
-    const { store, writesOnWay, heldReplies } = this.#door
+    const { store, writesOnWay, heldReplies } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
     if (batch.isAtHead) {
@@ -291,16 +291,16 @@ export class Pipeline {
     try {
       this.#end(batch, outcomeOf(command, result))
     } catch (error) {
-      this.#session.giveUp(this.#door.host.errorFor(error).message)
+      this.#session.giveUp(this.#listener.host.errorFor(error).message)
     }
   }
 
   /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */
   #end(batch: Batch, outcome: Outcome): void {
     if (outcome.type === 'done') {
-      for (const message of outcome.messages) this.#door.channels.publish(message)
+      for (const message of outcome.messages) this.#listener.channels.publish(message)
       if (this.#session.tracking !== null)
-        this.#door.tracking.wrote(this.#session, outcome.changed, outcome.at)
+        this.#listener.tracking.wrote(this.#session, outcome.changed, outcome.at)
     }
     batch.outcome = outcome
     this.#answered()
@@ -308,20 +308,20 @@ export class Pipeline {
 
   /** Writes the replies of a batch, and remembers what the client has read. */
   #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
-    const door = this.#door
+    const listener = this.#listener
     const { requests, transaction } = batch
     const begun = reply.length
-    if (outcome.type === 'refused') door.refuse(reply, outcome.reason)
+    if (outcome.type === 'refused') listener.refuse(reply, outcome.reason)
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
         this.#showFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
     else {
-      if (transaction !== null) door.answer(reply, () => transaction.show(outcome, reply))
+      if (transaction !== null) listener.answer(reply, () => transaction.show(outcome, reply))
       else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
       if (batch.isTracked) this.#track(outcome)
     }
-    if (batch.refusals !== null) for (const text of batch.refusals) door.refuse(reply, text)
+    if (batch.refusals !== null) for (const text of batch.refusals) listener.refuse(reply, text)
     if (batch.held === null) return
     batch.held.end()
     if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
@@ -329,17 +329,17 @@ export class Pipeline {
   }
 
   #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
-    const text = failureText(failure, key, this.#door.topology)
+    const text = failureText(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWrite(command))) this.#refused.note(text, key)
-    this.#door.refuse(reply, text)
+    this.#listener.refuse(reply, text)
   }
 
   #showOne({ requests }: Batch, index: number, done: Done, reply: ReplyWriter): void {
     const begun = reply.length
-    this.#door.answer(reply, () => done.show(index, reply))
+    this.#listener.answer(reply, () => done.show(index, reply))
     if (requests[index]?.command.name !== 'get') return
-    if (reply.isNullAt(begun)) this.#door.statistics.misses++
-    else this.#door.statistics.hits++
+    if (reply.isNullAt(begun)) this.#listener.statistics.misses++
+    else this.#listener.statistics.hits++
   }
 
   /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
@@ -347,8 +347,8 @@ export class Pipeline {
     const session = this.#session
     const own = new Set(session.tracking?.noLoop ? [] : changed)
     const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
-    if (outdated.length > 0) this.#door.tracking.invalidate(session, outdated)
-    if (current.length > 0) this.#door.tracking.note(session, current, at)
+    if (outdated.length > 0) this.#listener.tracking.invalidate(session, outdated)
+    if (current.length > 0) this.#listener.tracking.note(session, current, at)
   }
 }
 

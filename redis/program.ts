@@ -9,7 +9,7 @@ import { ANYBODY, type Grant, type Principal } from '../protocol/access.ts'
 import { CodecError, FieldReader } from '../protocol/codec/fields.ts'
 import type { Call } from '../protocol/commands.ts'
 import { asSeq, type Key } from '../protocol/ids.ts'
-import { BODY_BYTES_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
+import { PAYLOAD_BYTES_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
 import {
   CHANGED,
   encodeProgram,
@@ -34,13 +34,13 @@ import { Args } from './request-reader.ts'
 import { runCommand } from './run-command.ts'
 import type { Reach } from './script-keys.ts'
 import type { Scripts } from './scripts.ts'
-import type { DoorServices, RedisSession } from './session.ts'
+import type { ListenerServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
 /** The parts of a session that decide about the replies. */
 type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
-  readonly door: Pick<DoorServices, 'host' | 'proxies'>
+  readonly listener: Pick<ListenerServices, 'host' | 'proxies'>
 }
 
 interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
@@ -63,11 +63,15 @@ export class Program implements Call {
   readonly user: Principal | null
   readonly watched: Watched
 
-  constructor(given: readonly Request[], { protocol, principal, door }: Asker, options: ProgramOptions = {}) {
+  constructor(
+    given: readonly Request[],
+    { protocol, principal, listener }: Asker,
+    options: ProgramOptions = {},
+  ) {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
     this.keys = keys.length < 2 ? keys : [...new Set(keys)]
-    this.requests = completedAll(given, door.host.scripts)
-    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: door.proxies }
+    this.requests = completedAll(given, listener.host.scripts)
+    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
   }
@@ -170,8 +174,11 @@ function reachOf(
  * Any native client can send a program, and it is decoded before its work is counted. These bounds leave room
  * for the largest transaction that a listener takes, with its watched keys, its scripts and the grants.
  */
-const PROGRAM_LIMITS = { itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax, keyBytesMax: BODY_BYTES_MAX }
-const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + BODY_BYTES_MAX
+const PROGRAM_LIMITS = {
+  itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax,
+  keyBytesMax: PAYLOAD_BYTES_MAX,
+}
+const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
 /** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
 function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {

@@ -35,7 +35,7 @@ const CONNECT_TIMEOUT_MS = 5_000
 interface ProxyStoreOptions {
   readonly local: RedisStore
   readonly ports: RedisPorts
-  /** Address of this server's native door; null if the transport finds servers by name. */
+  /** Address of this server's native listener; null if the transport finds servers by name. */
   readonly address: Address | null
   /**
    * Opens the client's transport under this name. It logs in as a process of the cluster, because the
@@ -97,11 +97,11 @@ export class ProxyStore implements RedisStore {
     })
   }
 
-  tellOthers(body: Uint8Array): void {
-    this.#local.tellOthers(body)
+  tellOthers(payload: Uint8Array): void {
+    this.#local.tellOthers(payload)
   }
 
-  set onTold(onTold: (body: Uint8Array) => void) {
+  set onTold(onTold: (payload: Uint8Array) => void) {
     this.#local.onTold = onTold
   }
 

@@ -1,4 +1,4 @@
-/** All commands by name. No command imports this list: scripts get `findCommand`, others ask the door. */
+/** All commands by name. No command imports this list: scripts get `findCommand`, others ask the listener. */
 
 import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'

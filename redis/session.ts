@@ -1,4 +1,4 @@
-/** The parts of their connection and of the door that commands may read and change. */
+/** The parts of their connection and of the listener that commands may read and change. */
 
 import type { Principal } from '../protocol/access.ts'
 import type { Key, Seq } from '../protocol/ids.ts'
@@ -38,7 +38,7 @@ type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, m
 export interface SessionCommand extends Command {
   readonly serve?: Serve
   /** Whether it may be part of a transaction. Default: it may. */
-  readonly isQueued?: (door: DoorServices) => boolean
+  readonly isQueued?: (listener: ListenerServices) => boolean
 }
 
 /** The requests were carried out. Each of them may have ended with an error of its own. */
@@ -74,7 +74,7 @@ export interface RedisSession extends ClientState {
   readonly heldBytes: number
   readonly multi: MultiState<SessionCommand>
   readonly pipeline: { addTransaction(transaction: Transaction): void }
-  readonly door: DoorServices
+  readonly listener: ListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
   /** Switches replies on or off, as CLIENT REPLY asks for. */
@@ -89,7 +89,7 @@ export interface RedisSession extends ClientState {
   giveUp(reason: string): void
 }
 
-export interface DoorServices {
+export interface ListenerServices {
   readonly ports: RedisPorts
   readonly host: ProgramHost
   readonly store: RedisStore
@@ -124,14 +124,14 @@ export interface DoorServices {
 }
 
 /** Whether clients see this server as a replica. */
-export const isReplica = ({ door, follows }: Pick<RedisSession, 'door' | 'follows'>): boolean =>
-  !door.proxies && (follows || !door.topology.leadsAny)
+export const isReplica = ({ listener, follows }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
+  !listener.proxies && (follows || !listener.topology.leadsAny)
 
 /** A proxy has all keys, so its clients must not switch to their cluster mode. */
-export const modeOf = ({ proxies }: DoorServices): string => (proxies ? 'standalone' : 'cluster')
+export const modeOf = ({ proxies }: ListenerServices): string => (proxies ? 'standalone' : 'cluster')
 
 /** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
-export function needsCluster({ proxies }: DoorServices): void {
+export function needsCluster({ proxies }: ListenerServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
 }
 

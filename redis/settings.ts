@@ -1,10 +1,10 @@
-/** Limits of this door, and the settings that CONFIG GET shows because tools ask for them. */
+/** Limits of this listener, and the settings that CONFIG GET shows because tools ask for them. */
 import { VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import { DATABASES } from './databases.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
-/** The version of Redis whose commands, replies and errors this door has. */
+/** The version of Redis whose commands, replies and errors this listener has. */
 export const REDIS_VERSION = '7.0.15'
 
 export const LIMITS = {
@@ -30,7 +30,7 @@ export const LIMITS = {
   inputPauseBytes: 64 * 1024,
   /**
    * This limit applies instead while the client does not read its replies. Some clients send a whole pipeline
-   * before they read the first reply; with a small limit, the client and the door would wait for each other.
+   * before they read the first reply; with a small limit, the client and the listener would wait for each other.
    */
   pipelineBytesMax: 64 * 1024 * 1024,
   /** A client above that limit is disconnected if it reads nothing for so long. */
@@ -62,24 +62,29 @@ export const LIMITS = {
   commandBytesMax: 17 * 1024 * 1024,
 } as const
 
-export function settingsOf(door: { host: string; port: number; proxies: boolean; events: string }): Settings {
+export function settingsOf(listener: {
+  host: string
+  port: number
+  proxies: boolean
+  events: string
+}): Settings {
   return new Map<string, string>([
     ['appendonly', 'yes'],
     ['appendfsync', 'always'],
-    ['bind', door.host],
+    ['bind', listener.host],
     [
       'client-output-buffer-limit',
       `normal ${LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${LIMITS.outputBytesMax} 0 0`,
     ],
     ['client-query-buffer-limit', String(LIMITS.requestBytesMax)],
-    ['cluster-enabled', door.proxies ? 'no' : 'yes'],
-    ['databases', String(door.proxies ? DATABASES : 1)],
+    ['cluster-enabled', listener.proxies ? 'no' : 'yes'],
+    ['databases', String(listener.proxies ? DATABASES : 1)],
     ['lfu-log-factor', '10'],
     ['maxclients', String(LIMITS.connectionsMax)],
     ['maxmemory', '0'],
     ['maxmemory-policy', 'noeviction'],
-    ['notify-keyspace-events', door.events],
-    ['port', String(door.port)],
+    ['notify-keyspace-events', listener.events],
+    ['port', String(listener.port)],
     ['proto-max-bulk-len', String(LIMITS.bulkBytesMax)],
     ['save', ''],
     ['slowlog-log-slower-than', '-1'],

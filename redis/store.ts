@@ -1,4 +1,4 @@
-/** The store behind the door: the replicas of this server, or of all servers if the door is a proxy. */
+/** The store behind the listener: the replicas of this server, or of all servers if the listener is a proxy. */
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type {
   ChangesCommand,
@@ -44,10 +44,10 @@ export interface RedisStore {
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void
-  /** Sends a message to the doors of all other servers. It arrives at most once. */
-  tellOthers(body: Uint8Array): void
-  /** Called with each message from the door of another server. */
-  onTold: (body: Uint8Array) => void
+  /** Sends a message to the listeners of all other servers. It arrives at most once. */
+  tellOthers(payload: Uint8Array): void
+  /** Called with each message from the listener of another server. */
+  onTold: (payload: Uint8Array) => void
   /** Number of committed keys in this server's replica of the chain; null: it is not known. */
   keyCount(chain: ChainId): number | null
   /** The newest entry that this server's replica of the chain has committed. */

@@ -43,7 +43,11 @@ interface Reader {
 }
 
 interface TrackingOptions {
-  readonly door: { readonly changes: ChangeFollower; readonly ports: EventLoop; readonly proxies: boolean }
+  readonly listener: {
+    readonly changes: ChangeFollower
+    readonly ports: EventLoop
+    readonly proxies: boolean
+  }
   /** Returns the connection with a number. */
   find(id: number): ClientState | null
   /** Memory for what clients have read. Beyond it, the readers of the oldest key are told to forget it. */
@@ -62,11 +66,11 @@ export class Tracking implements ChangeListener {
   /** The newest write of each key by a connection with NOLOOP. */
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
   #flushedAtMs = Number.NEGATIVE_INFINITY
-  readonly #door: TrackingOptions['door']
+  readonly #listener: TrackingOptions['listener']
   readonly #find: (id: number) => ClientState | null
 
-  constructor({ door, find, bytesMax }: TrackingOptions) {
-    this.#door = door
+  constructor({ listener, find, bytesMax }: TrackingOptions) {
+    this.#listener = listener
     this.#find = find
     this.#readBytesMax = bytesMax
   }
@@ -99,7 +103,7 @@ export class Tracking implements ChangeListener {
     client.tracking = mode
     this.#clients.set(client, reader)
     if (mode.broadcast) this.#broadcasts.add(client)
-    this.#door.changes.begin()
+    this.#listener.changes.begin()
   }
 
   end(client: ClientState): void {
@@ -124,7 +128,7 @@ export class Tracking implements ChangeListener {
     const [keys, passed]: [Key[], Key[]] = [[], []]
     for (const key of shown) {
       if (isBroadcast && !this.#hearsAllOf(client, key)) continue
-      if (this.#door.changes.hasPassed(key, at)) passed.push(key)
+      if (this.#listener.changes.hasPassed(key, at)) passed.push(key)
       else if (!isBroadcast) keys.push(key)
     }
     if (passed.length > 0) this.#tell(client, passed)
@@ -210,11 +214,11 @@ export class Tracking implements ChangeListener {
   }
 
   #nameOf(key: Key): string {
-    return this.#door.proxies ? inDatabase(key).name : key
+    return this.#listener.proxies ? inDatabase(key).name : key
   }
 
   onTick(): void {
-    const { changes, ports } = this.#door
+    const { changes, ports } = this.#listener
     if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
   }
 
@@ -230,7 +234,7 @@ export class Tracking implements ChangeListener {
 
   /** Nobody knows what has changed, so everything that was read has to be forgotten. */
   onLost(): void {
-    this.#flushedAtMs = this.#door.ports.timers.nowMs()
+    this.#flushedAtMs = this.#listener.ports.timers.nowMs()
     this.#readers.clear()
     this.#readBytes = 0
     for (const client of this.#clients.keys()) this.#tell(client, null)

@@ -1,4 +1,4 @@
-/** Logins of the cluster's users at the Redis door. */
+/** Logins of the cluster's users at the Redis listener. */
 import { Socket } from 'node:net'
 import type { Guard } from '../runtime/security/guard.ts'
 import { type Access, OPEN_ACCESS } from './access.ts'
@@ -15,7 +15,7 @@ export function accessOf({ users, logins, certificates }: Omit<Guard, 'tree'>): 
       },
     }),
     login: async (name, password, remote) =>
-      logins === null ? 'refused' : logins.check({ name, password, remote, door: 'redis' }),
+      logins === null ? 'refused' : logins.check({ name, password, remote, listener: 'redis' }),
     users: () => users.list(),
     onChange: (listener) => void users.onChange(listener),
   }

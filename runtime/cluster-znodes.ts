@@ -43,7 +43,8 @@ export const PATHS = {
 } as const
 
 export const serverPath = (server: string) => `${PATHS.servers}/${server}`
-export const lifePath = (server: string, incarnation: number) => `${PATHS.lives}/${server}-${incarnation}`
+export const incarnationPath = (server: string, incarnation: number) =>
+  `${PATHS.lives}/${server}-${incarnation}`
 export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
 export const syncedPath = (chain: string) => `${chainPath(chain)}/synced`
 export const reportPath = (chain: string, server: string) => `${syncedPath(chain)}/${server}`

@@ -55,11 +55,11 @@ Installs what the tests and `catenary compare` talk to and npm does not bring. T
   redis-server    Redis
   zookeeper       Apache ZooKeeper, with a logger (libslf4j-java) and Java (default-jre-headless)
 and, for other tests:
-  redis-tools     redis-cli, for the tests of the redis door
+  redis-tools     redis-cli, for the tests of the redis listener
   chromium        a browser, for the tests of the pages that we write
-  python3-kazoo   a ZooKeeper client, for the tests of the zookeeper door; with python3-pytest, python3-mock and
+  python3-kazoo   a ZooKeeper client, for the tests of the zookeeper listener; with python3-pytest, python3-mock and
                   python3-objgraph for the suite that it ships (scripts/kazoo-suite.py)
-  python3-redis   a client of Redis Cluster, for the tests of the redis door
+  python3-redis   a client of Redis Cluster, for the tests of the redis listener
 
 What is already there is skipped. Nothing is started, now or at the next boot: tests and comparison start their own.
 Needs a Debian or Ubuntu system and the right to install packages (root, or sudo).

@@ -32,7 +32,7 @@ const IMPURE = new Map([
 ])
 
 /**
- * Uses of the clock, dice, timers, promises or process. Members (`stats.process`) and keys (`{ process: 1 }`)
+ * Uses of the clock, rng, timers, promises or process. Members (`stats.process`) and keys (`{ process: 1 }`)
  * that happen to bear such a name are not uses.
  * @param {import('./syntax.mjs').Syntax} syntax
  * @param {{ promises: boolean, processes: boolean }} allowed - `processes`: own things may be named so

@@ -27,11 +27,11 @@ interface Pending extends Durable {
 }
 
 interface ChainTrack {
-  /** Positions that wait to become durable, one for each turn. */
+  /** Positions that wait to become durable, one for each iteration. */
   pending: Pending[]
-  /** The position of this turn, which moves as the turn's records are written. */
+  /** The position of this iteration, which moves as the turn's records are written. */
   open: Pending | null
-  /** Truncations and resets of this life. */
+  /** Truncations and resets of this incarnation. */
   rewrites: number
   marks: Mark[]
   sinceMark: number
@@ -61,7 +61,7 @@ const RUN_BYTES_MAX = 256 * 1024
 export class ChainLog {
   readonly #wal: ServerWal
   readonly #writer: RecordWriter
-  /** The records of this turn. */
+  /** The records of this iteration. */
   #runs: Run[] = []
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedMap<ChainId, Position>()
@@ -71,7 +71,7 @@ export class ChainLog {
     this.#writer = writer
   }
 
-  /** Takes a record. It is encoded at the end of the turn, after the successor has been sent it. */
+  /** Takes a record. It is encoded at the end of the iteration, after the successor has been sent it. */
   append(chain: ChainId, record: LogRecord): void {
     if (record.type === 'commit') {
       this.#commits.set(chain, record.position)
@@ -86,7 +86,7 @@ export class ChainLog {
     } else this.#runs.push({ chain, records: [record], bytes })
   }
 
-  /** Writes this turn's records to the disk (see `Wal.write`). The commit watermarks follow the entries. */
+  /** Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries. */
   write(): void {
     if (this.#runs.length > 0) {
       for (const { chain, records } of this.#runs) {

@@ -9,7 +9,7 @@ import type { WalRecord } from '../runtime/storage/wal/replay.ts'
 import type { Wal } from '../runtime/storage/wal/wal.ts'
 import type { RecordWriter, StoredRecord } from './ports.ts'
 
-/** A record of type `entry` holds one or more entries that a chain has appended in one turn. */
+/** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
 export const RECORD_TYPE = {
   entry: 1,
   truncate: 2,
@@ -38,13 +38,13 @@ export function recordWriter(wal: Wal): RecordWriter {
       const entries: Entry[] = []
       for (const record of records) {
         if (record.type !== 'entry')
-          return wal.append(RECORD_TYPE[record.type], recordBody(record), headerOf(chain))
+          return wal.append(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain))
         entries.push(record.entry)
       }
       return wal.append(RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
     },
     appendHint: (chain, record) =>
-      wal.appendHint(RECORD_TYPE[record.type], recordBody(record), headerOf(chain)),
+      wal.appendHint(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain)),
   }
 }
 
@@ -57,7 +57,7 @@ export function recordHeader(chain: ChainId): Uint8Array {
 }
 
 /** Encodes the content. The log must copy it at once, because the next call may write over it. */
-export function recordBody(record: LogRecord): Uint8Array {
+export function recordPayload(record: LogRecord): Uint8Array {
   switch (record.type) {
     case 'entry':
       return encodeEntries([record.entry])
@@ -69,9 +69,9 @@ export function recordBody(record: LogRecord): Uint8Array {
     case 'member':
       return encodePosition({ epoch: record.epoch, seq: asSeq(0) })
     case 'other': {
-      const bytes = new Uint8Array(POSITION_BYTES + record.body.length)
+      const bytes = new Uint8Array(POSITION_BYTES + record.payload.length)
       bytes.set(encodePosition(record.to))
-      bytes.set(record.body, POSITION_BYTES)
+      bytes.set(record.payload, POSITION_BYTES)
       return bytes
     }
     default:
@@ -80,12 +80,12 @@ export function recordBody(record: LogRecord): Uint8Array {
 }
 
 /** @throws {WalCorruptError} a type that no version has written. */
-export function* storedRecords({ type, payload, position }: WalRecord): Generator<StoredRecord, void> {
-  const nameEnd = 1 + (payload[0] ?? 0)
-  const chain = asChainId(String.fromCharCode(...payload.subarray(1, nameEnd)))
-  const body = payload.subarray(nameEnd)
+export function* storedRecords({ type, payload: bytes, position }: WalRecord): Generator<StoredRecord, void> {
+  const nameEnd = 1 + (bytes[0] ?? 0)
+  const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
+  const payload = bytes.subarray(nameEnd)
   if (type === RECORD_TYPE.entry) {
-    const { entries, unread } = decodeReadable(body)
+    const { entries, unread } = decodeReadable(payload)
     for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
     if (unread === null) return
     const { epoch, reason } = unread
@@ -97,24 +97,24 @@ export function* storedRecords({ type, payload, position }: WalRecord): Generato
     }
     return
   }
-  const record = decodeRecord(type, body)
+  const record = decodeRecord(type, payload)
   if (record === null)
     throw new WalCorruptError('the log', position, `record ${position} has unknown type ${type}`)
   yield { chain, record, walPosition: position }
 }
 
-function decodeRecord(type: number, body: Uint8Array): LogRecord | null {
+function decodeRecord(type: number, payload: Uint8Array): LogRecord | null {
   switch (type) {
     case RECORD_TYPE.truncate:
-      return { type: 'truncate', to: decodePosition(body) }
+      return { type: 'truncate', to: decodePosition(payload) }
     case RECORD_TYPE.reset:
-      return { type: 'reset', to: decodePosition(body) }
+      return { type: 'reset', to: decodePosition(payload) }
     case RECORD_TYPE.commit:
-      return { type: 'commit', position: decodePosition(body) }
+      return { type: 'commit', position: decodePosition(payload) }
     case RECORD_TYPE.member:
-      return { type: 'member', epoch: decodePosition(body).epoch }
+      return { type: 'member', epoch: decodePosition(payload).epoch }
     case RECORD_TYPE.other:
-      return { type: 'other', to: decodePosition(body), body: body.slice(POSITION_BYTES) }
+      return { type: 'other', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
     default:
       return null
   }

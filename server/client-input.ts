@@ -9,29 +9,29 @@ import type { Scheduler, WorkQueue } from './scheduler.ts'
 
 /** A connection is not read further while so many bytes of its requests wait. */
 const PAUSE_BYTES = 256 * 1024
-/** Memory for a body besides its bytes; an estimate. */
-const BODY_OVERHEAD_BYTES = 256
+/** Memory for a payload besides its bytes; an estimate. */
+const PAYLOAD_OVERHEAD_BYTES = 256
 /** Reads of single keys in a row that run without a look at the clock, which would slow them down. */
 const SHORT_READS_MAX = 16
 
-/** A body as it has arrived, or its messages if it is decoded already. */
-export type Body = Uint8Array | Batch
+/** A payload as it has arrived, or its messages if it is decoded already. */
+export type Payload = Uint8Array | Batch
 
 export interface InputServer {
   readonly scheduler: Scheduler
   readonly outgoing: Outgoing
   /** Counts the waiting requests of all clients. */
   readonly held: HeldBytes
-  /** Returns the requests of a body. @throws {FrameError} it is malformed, or this sender may not send it. */
-  open(client: string, body: Body, principal: Principal): readonly ClientMessage[]
+  /** Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it. */
+  open(client: string, payload: Payload, principal: Principal): readonly ClientMessage[]
   handle(client: string, message: ClientMessage, principal: Principal): void
 }
 
 interface Waiting {
-  readonly body: Body
+  readonly payload: Payload
   readonly principal: Principal
   readonly bytes: number
-  /** Null until the body is decoded. */
+  /** Null until the payload is decoded. */
   messages: readonly ClientMessage[] | null
   handled: number
 }
@@ -42,7 +42,7 @@ export class ClientInput implements Holder {
   readonly #client: string
   readonly #server: InputServer
   #waiting: Waiting[] = []
-  /** The index of the first body that has not been handled completely. */
+  /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
 
@@ -52,9 +52,9 @@ export class ClientInput implements Holder {
     this.queue = server.scheduler.queue(() => this.#work())
   }
 
-  push(body: Body, principal: Principal): void {
-    const bytes = BODY_OVERHEAD_BYTES + (body instanceof Uint8Array ? body.length : 0)
-    this.#waiting.push({ body, principal, bytes, messages: null, handled: 0 })
+  push(payload: Payload, principal: Principal): void {
+    const bytes = PAYLOAD_OVERHEAD_BYTES + (payload instanceof Uint8Array ? payload.length : 0)
+    this.#waiting.push({ payload, principal, bytes, messages: null, handled: 0 })
     this.heldBytes += bytes
     this.queue.run()
     if (this.heldBytes > 0) this.#balance()
@@ -75,7 +75,7 @@ export class ClientInput implements Holder {
 
   #work(): void {
     try {
-      this.#handleBodies()
+      this.#handlePayloads()
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       return this.giveUp(error.message)
@@ -90,7 +90,7 @@ export class ClientInput implements Holder {
     this.#balance()
   }
 
-  #handleBodies(): void {
+  #handlePayloads(): void {
     for (let next = this.#waiting[this.#first]; next !== undefined; next = this.#waiting[this.#first]) {
       if (!this.#handleMessages(next)) return
       this.#first++
@@ -101,8 +101,8 @@ export class ClientInput implements Holder {
 
   /** @returns false if the slice is over before the last message. */
   #handleMessages(waiting: Waiting): boolean {
-    const { body, principal } = waiting
-    waiting.messages ??= this.#server.open(this.#client, body, principal)
+    const { payload, principal } = waiting
+    waiting.messages ??= this.#server.open(this.#client, payload, principal)
     const { messages } = waiting
     for (let shortReads = 0; waiting.handled < messages.length; ) {
       const message = messages[waiting.handled++] as ClientMessage

@@ -6,7 +6,7 @@ import { rangesHave, SLOT_COUNT, slotOf } from '../protocol/slots.ts'
 import type { Address } from '../protocol/transport.ts'
 
 export class ClusterView {
-  /** These hear the keys of all requests, because every door asks `owns` about them. */
+  /** These hear the keys of all requests, because every listener asks `owns` about them. */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   #clusterId = ''
   readonly #readers: Readers
@@ -14,7 +14,7 @@ export class ClusterView {
   readonly hasChains: boolean
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, { host: string; port: number; zone: string }>()
-  /** Addresses of the Redis doors. */
+  /** Addresses of the Redis listeners. */
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
   #map: ClusterMap | null = null
   /** The configurations that the map shows. */
@@ -75,9 +75,9 @@ export class ClusterView {
   learnServer(registration: ServerRegistration): boolean {
     const { server, host, port, zone, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
     const known = this.#addresses.get(server)
-    const door = this.#redis.get(server)
-    const sameDoor = (door?.port ?? 0) === redisPort && (door?.replicaPort ?? 0) === replicaPort
-    if (known?.host === host && known.port === port && known.zone === zone && sameDoor) return false
+    const listener = this.#redis.get(server)
+    const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
+    if (known?.host === host && known.port === port && known.zone === zone && sameListener) return false
     if (redisPort === 0) this.#redis.delete(server)
     else this.#redis.set(server, { host, port: redisPort, replicaPort })
     this.#addresses.set(server, { host, port, zone })
@@ -90,7 +90,7 @@ export class ClusterView {
     return this.#addresses.has(server)
   }
 
-  /** Returns where Redis clients reach a server; null if it has no such door. */
+  /** Returns where Redis clients reach a server; null if it has no such listener. */
   redisAddress(server: ServerId): Address | null {
     return this.#redis.get(server) ?? null
   }

@@ -1,6 +1,6 @@
 /**
  * A data server hosts replicas of one or more chains in one process (ARCHITECTURE §8). It feeds everything
- * that arrives in one turn of the event loop to the cores. When the turn ends, each peer gets one body and
+ * that arrives in one iteration of the event loop to the cores. When the turn ends, each peer gets one payload and
  * the log one write. It runs in any world that gives it the ports; `openDataServer` gives it the real one.
  */
 
@@ -16,16 +16,17 @@ import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } f
 import type { Address } from '../protocol/transport.ts'
 import { asError } from '../runtime/as-error.ts'
 import { ChainLog } from './chain-log.ts'
-import { ClientDoor } from './client-door.ts'
+import { ClientListener } from './client-listener.ts'
 import { ClusterView } from './cluster-view.ts'
 import { type DataServerOptions, tickMsOf } from './data-server-options.ts'
-import { DoorTalk } from './door-talk.ts'
-import type { DoorTimes } from './door-times.ts'
 import { LogDurability } from './durability.ts'
 import { HostedReplicas } from './hosted-replicas.ts'
 import { Incoming, noteUnread } from './incoming.ts'
+import { Iteration } from './iteration.ts'
 import { KnownConfigurations } from './known-configurations.ts'
 import { LinkShares } from './link-shares.ts'
+import { ListenerTalk } from './listener-talk.ts'
+import type { ListenerTimes } from './listener-times.ts'
 import { LocalCalls } from './local-calls.ts'
 import { Outgoing } from './outgoing.ts'
 import type { Carrier, DataServerPorts, ServerWal, StoredRecord } from './ports.ts'
@@ -35,7 +36,6 @@ import { Scheduler } from './scheduler.ts'
 import { SlowHolders } from './slow-holders.ts'
 import { DeferredStore } from './storage/deferred-store.ts'
 import { Ticker } from './ticker.ts'
-import { Turn } from './turn.ts'
 import { ValueFanOut } from './value-fan-out.ts'
 
 const DONE = Promise.resolve()
@@ -46,16 +46,16 @@ export class DataServer {
   /** The manager's notes on the chains, and the zxid that brought them. Null: none has come yet. */
   managerNotes: { readonly zxid: number; readonly notes: readonly ChainNote[] } | null = null
   readonly clock: DataServerPorts['clock']
-  /** Port of this server's http door, which status pages show. 0: it has none. */
+  /** Port of this server's http listener, which status pages show. 0: it has none. */
   httpPort = 0
   /** Hears what other servers and clients say. */
   readonly incoming: Incoming
-  /** Lets the doors of all servers tell each other something. */
-  readonly doors: DoorTalk
-  /** Takes requests of this process's other doors. */
+  /** Lets the listeners of all servers tell each other something. */
+  readonly listeners: ListenerTalk
+  /** Takes requests of this process's other listeners. */
   readonly local: LocalCalls
-  /** How long requests take, by door. */
-  readonly doorTimes = new Map<'native' | 'redis', DoorTimes>()
+  /** How long requests take, by listener. */
+  readonly listenerTimes = new Map<'native' | 'redis', ListenerTimes>()
   readonly durability: LogDurability
   /** Shares the event loop between all clients. */
   readonly scheduler: Scheduler
@@ -65,19 +65,19 @@ export class DataServer {
   readonly #replicas: HostedReplicas
   readonly #wal: ServerWal
   readonly #log: ChainLog
-  readonly #turn: Turn
+  readonly #iteration: Iteration
   readonly #parts: HostServer
   readonly #shares: LinkShares
   readonly #outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
   readonly #fanOut: ValueFanOut
-  readonly #door: ClientDoor
+  readonly #listener: ClientListener
   #address: Address | null = null
   #ticker: Ticker | null = null
   #storageError: Error | null = null
   #incarnation: Incarnation
   readonly #configurations: KnownConfigurations
   readonly #reconfigurations: Reconfigurations
-  /** When the last delegation of an earlier life has surely ended. */
+  /** When the last delegation of an earlier incarnation has surely ended. */
   #delegatedUntilMs = 0
   #closed = false
   #otherCluster: string | null = null
@@ -85,7 +85,7 @@ export class DataServer {
   #ownMessages: { readonly chain: ChainId; readonly message: ChainMessage }[] = []
 
   /**
-   * Recovers what the disk holds. Nothing is served before the coordinator has admitted this life.
+   * Recovers what the disk holds. Nothing is served before the coordinator has admitted this incarnation.
    *
    * @throws where the log cannot be read, or a store not be opened.
    */
@@ -105,9 +105,9 @@ export class DataServer {
     this.view.clusterId = options.clusterId
     this.#configurations = new KnownConfigurations(this.view, ports.memory)
     this.local = new LocalCalls(this.#replicas, this.view, this.scheduler)
-    this.doorTimes.set('redis', this.local.times)
+    this.listenerTimes.set('redis', this.local.times)
     const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
-    this.#door = new ClientDoor({
+    this.#listener = new ClientListener({
       view: this.view,
       replicas: this.#replicas,
       outgoing: this.#outgoing,
@@ -116,9 +116,9 @@ export class DataServer {
       beginDelegating: () => this.#beginDelegating(),
       slowHolders: new SlowHolders(delegationMs, () => ports.clock.nowMs()),
     })
-    // The clients of the life before may still answer reads by themselves.
+    // The clients of the incarnation before may still answer reads by themselves.
     if (ports.memory?.delegated === true) this.#delegatedUntilMs = ports.clock.nowMs() + delegationMs
-    this.doorTimes.set('native', this.#door.times)
+    this.listenerTimes.set('native', this.#listener.times)
     const { wal, writer, records } = ports.openWal({
       onDurable: () => this.#replicas.confirmDurable(this.#log),
       mayBlock: () => !this.#replicas.haveReaders,
@@ -127,19 +127,30 @@ export class DataServer {
     this.#wal = wal
     this.durability = new LogDurability(wal, options.fsync)
     this.#log = new ChainLog(wal, writer)
-    this.#turn = this.#openTurn()
+    this.#iteration = this.#openTurn()
     this.#fanOut = this.#openFanOut()
-    this.doors = new DoorTalk({ self: this.id, view: this.view, outgoing: this.#outgoing, turn: this.#turn })
+    this.listeners = new ListenerTalk({
+      self: this.id,
+      view: this.view,
+      outgoing: this.#outgoing,
+      iteration: this.#iteration,
+    })
     this.incoming = new Incoming({
       clusterId: options.clusterId,
-      ...{ view: this.view, replicas: this.#replicas, clients: this.#door, doors: this.doors },
-      ...{ fanOut: this.#fanOut, turn: this.#turn, logger: ports.logger },
+      ...{ view: this.view, replicas: this.#replicas, clients: this.#listener, listeners: this.listeners },
+      ...{ fanOut: this.#fanOut, iteration: this.#iteration, logger: ports.logger },
       scheduler: this.scheduler,
       outgoing: this.#outgoing,
       onStranger: (server) => options.onStranger?.(server),
     })
     this.#parts = {
-      ...{ turn: this.#turn, log: this.#log, shares: this.#shares, clients: this.#door, local: this.local },
+      ...{
+        iteration: this.#iteration,
+        log: this.#log,
+        shares: this.#shares,
+        clients: this.#listener,
+        local: this.local,
+      },
       scheduler: this.scheduler,
       tellChain: (chain, to, message) => this.#tellChain(chain, to, message),
       isSynced: () => this.durability.policy === 'sync',
@@ -220,15 +231,20 @@ export class DataServer {
     const { stopwatchMs, clock } = this.#ports
     return new Scheduler({
       nowMs: stopwatchMs ?? (() => clock.nowMs()),
-      needsEnd: () => this.#turn.schedule(),
+      needsEnd: () => this.#iteration.schedule(),
       beforeWork: () => this.tellTime(),
     })
   }
 
-  #openTurn(): Turn {
-    return new Turn({
+  #openTurn(): Iteration {
+    return new Iteration({
       ...{ ports: this.#ports, replicas: this.#replicas, log: this.#log, durability: this.durability },
-      ...{ shares: this.#shares, outgoing: this.#outgoing, door: this.#door, doorTimes: this.doorTimes },
+      ...{
+        shares: this.#shares,
+        outgoing: this.#outgoing,
+        listener: this.#listener,
+        listenerTimes: this.listenerTimes,
+      },
       reconfigurations: this.#reconfigurations,
       scheduler: this.scheduler,
       remember: (config) => {
@@ -249,7 +265,7 @@ export class DataServer {
       else this.#outgoing.toServer(server, chain, message)
   }
 
-  /** Their receivers work on them in the next turn. */
+  /** Their receivers work on them in the next iteration. */
   #deliverOwn(): void {
     for (const { chain, message } of this.#ownMessages.splice(0))
       this.#replicas.stepChain(chain, { type: 'message', from: this.id, message })
@@ -279,7 +295,7 @@ export class DataServer {
     return [...this.#replicas.keys()].some((chain) => (this.replica(chain)?.delegations.count ?? 0) > 0)
   }
 
-  /** Writes down that clients answer reads by themselves, because the next life has to wait for them. */
+  /** Writes down that clients answer reads by themselves, because the next incarnation has to wait for them. */
   #beginDelegating(): boolean {
     try {
       this.#ports.memory?.learnDelegated()
@@ -311,14 +327,14 @@ export class DataServer {
   tellTime(): void {
     const nowMs = this.#replicas.tellTime()
     this.local.times.arrived(nowMs)
-    this.#door.times.arrived(nowMs)
+    this.#listener.times.arrived(nowMs)
   }
 
   /** The link to a server or client broke. Messages on the way may be lost. */
   onDown(peer: string): void {
     const server = asServerId(peer)
     this.incoming.onDown(peer)
-    this.#door.onClientDown(peer)
+    this.#listener.onClientDown(peer)
     this.#fanOut.onDown(server)
     this.#replicas.stepAll({ type: 'peer-down', server })
   }
@@ -327,7 +343,7 @@ export class DataServer {
     this.#log.writeHints()
     for (const { store } of this.#replicas.values()) store.catchUp()
     this.#fanOut.tick()
-    if (this.#door.mapHolders.tick()) this.#turn.schedule()
+    if (this.#listener.mapHolders.tick()) this.#iteration.schedule()
     this.#replicas.confirmDurable(this.#log) // also what was held back for a store that did not keep up
     this.#replicas.stepAll({ type: 'tick' })
     this.#reconfigurations.tick(this.clock.nowMs())
@@ -345,7 +361,7 @@ export class DataServer {
     if (this.#storageError !== null) return DONE
     this.#reconfigurations.heardWhy(config, reason)
     this.view.learnConfig(config)
-    this.#turn.schedule() // requests may have waited for this configuration
+    this.#iteration.schedule() // requests may have waited for this configuration
     const part = config.members.some((m) => m.server === this.id) || config.joining?.server === this.id
     if (this.#configurations.isRemoved(config.chain)) return DONE
     if (part && this.isFull && !this.#replicas.has(config.chain)) {
@@ -385,7 +401,7 @@ export class DataServer {
 
   learnServer(registration: ServerRegistration): void {
     if (!this.view.learnServer(registration) || registration.server === this.id) return
-    this.#door.mapHolders.onAddressesChanged()
+    this.#listener.mapHolders.onAddressesChanged()
     this.#outgoing.carrier.setAddress(registration.server, {
       host: registration.host,
       port: registration.port,
@@ -411,9 +427,9 @@ export class DataServer {
     this.#replicas.loseSession()
   }
 
-  beginLife(incarnation: Incarnation): void {
+  beginIncarnation(incarnation: Incarnation): void {
     this.#incarnation = incarnation
-    this.#replicas.beginLife(incarnation)
+    this.#replicas.beginIncarnation(incarnation)
   }
 
   /** Leaves every chain, because this server can promise nothing. The process stays up to say why. */
@@ -434,7 +450,7 @@ export class DataServer {
     return this.#replicas.holds
   }
 
-  /** How many configurations of a chain this life has adopted. */
+  /** How many configurations of a chain this incarnation has adopted. */
   configurationsOf(chain: ChainId): number {
     return this.#reconfigurations.countOf(chain)
   }
@@ -449,7 +465,7 @@ export class DataServer {
       address: this.#address,
       httpPort: this.httpPort,
       ...this.#replicas.leaseStatus,
-      pendingRequests: this.#door.pendingCount + this.local.count,
+      pendingRequests: this.#listener.pendingCount + this.local.count,
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.#ports.disk?.() ?? null,
@@ -467,7 +483,7 @@ export class DataServer {
     if (this.#closed) return
     this.loseSession()
     this.incoming.close()
-    this.#turn.endLast()
+    this.#iteration.endLast()
     this.#closed = true
     this.#fanOut.close()
     this.#ticker?.cancel()

@@ -14,12 +14,12 @@ const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 export class HostedReplicas extends Map<ChainId, HostedReplica> {
   readonly #clock: DataServerPorts['clock']
   #lease = asMillis(0)
-  /** Whether this life has had a lease, and its session is not known to be gone. */
+  /** Whether this incarnation has had a lease, and its session is not known to be gone. */
   #isAdmitted = false
   /** The rest of the lease at its last renewal. It is below 0 if the lease had run out. */
   #leaseMarginMs = 0
-  #leaseLapses = 0
-  /** False from the loss of the session until the next life begins. */
+  #leaseExpiries = 0
+  /** False from the loss of the session until the next incarnation begins. */
   #alive = true
 
   constructor(clock: DataServerPorts['clock']) {
@@ -61,7 +61,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   renewLease(untilMs: Millis): void {
     if (this.#lease > 0) {
       this.#leaseMarginMs = this.#lease - this.#clock.nowMs()
-      if (this.#leaseMarginMs < 0) this.#leaseLapses++
+      if (this.#leaseMarginMs < 0) this.#leaseExpiries++
     }
     this.#lease = untilMs
     this.#isAdmitted = true
@@ -81,7 +81,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     this.stepAll({ type: 'session-lost' })
   }
 
-  beginLife(incarnation: Incarnation): void {
+  beginIncarnation(incarnation: Incarnation): void {
     this.#alive = true
     this.stepAll({ type: 'incarnation', incarnation })
   }
@@ -121,7 +121,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     return {
       leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
       leaseMarginMs: Math.round(this.#leaseMarginMs),
-      leaseLapses: this.#leaseLapses,
+      leaseExpiries: this.#leaseExpiries,
       admitted: this.#alive && this.#isAdmitted,
     }
   }

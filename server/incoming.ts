@@ -1,26 +1,26 @@
 /**
  * Takes in the messages of other servers and clients: decodes them, checks who may send them, and finds the
- * replica or door.
+ * replica or listener.
  */
 import { ANYBODY, type Principal, refusalOf } from '../protocol/access.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ClientMessage } from '../protocol/client-messages.ts'
 import { type Batch, decodeRequests, type RequestBatch } from '../protocol/codec/batch.ts'
-import { FAMILY, familyIn } from '../protocol/codec/bodies.ts'
 import { CodecError, FieldReader, UnreadableError } from '../protocol/codec/fields.ts'
+import { FAMILY, familyIn } from '../protocol/codec/payloads.ts'
 import { FrameError } from '../protocol/frame.ts'
 import { asServerId, type ChainId, type ServerId } from '../protocol/ids.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { HeldBytes } from '../transport/held-bytes.ts'
-import type { ClientDoor } from './client-door.ts'
-import { type Body, ClientInput, type InputServer } from './client-input.ts'
+import { ClientInput, type InputServer, type Payload } from './client-input.ts'
+import type { ClientListener } from './client-listener.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { DOORS, type DoorTalk } from './door-talk.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
+import type { Iteration } from './iteration.ts'
+import { LISTENERS, type ListenerTalk } from './listener-talk.ts'
 import type { Outgoing } from './outgoing.ts'
 import { type HostedReplica, ReplicaHost } from './replica-host.ts'
 import type { Scheduler, WorkQueue } from './scheduler.ts'
-import type { Turn } from './turn.ts'
 import type { ValueFanOut } from './value-fan-out.ts'
 
 /** A stranger may send a cluster id of any length. This much of it is repeated in errors. */
@@ -32,10 +32,10 @@ interface IncomingOptions {
   readonly clusterId: string
   readonly view: ClusterView
   readonly replicas: HostedReplicas
-  readonly clients: ClientDoor
-  readonly doors: DoorTalk
+  readonly clients: ClientListener
+  readonly listeners: ListenerTalk
   readonly fanOut: ValueFanOut
-  readonly turn: Turn
+  readonly iteration: Iteration
   readonly scheduler: Scheduler
   readonly outgoing: Outgoing
   readonly logger: Logger
@@ -54,22 +54,22 @@ export class Incoming {
       scheduler: options.scheduler,
       outgoing: options.outgoing,
       held: new HeldBytes(WAITING_BYTES_MAX),
-      open: (client, body, principal) => this.#requestsIn(client, body, principal),
+      open: (client, payload, principal) => this.#requestsIn(client, payload, principal),
       handle: (client, message, principal) => this.#onRequest(client, message, principal),
     }
   }
 
   /**
-   * Takes a body that the transport has received. That of a server is handled at once. That of a client is
+   * Takes a payload that the transport has received. That of a server is handled at once. That of a client is
    * not even decoded before the scheduler allows it.
    *
-   * @throws {FrameError} the body of a server is malformed: the transport closes the connection that brought
+   * @throws {FrameError} the payload of a server is malformed: the transport closes the connection that brought
    * it, and reports it once.
    */
-  readonly onBody = (from: string, body: Uint8Array, principal: Principal): void => {
-    if (!principal.member || !isOfServer(body)) return this.#inputOf(from).push(body, principal)
+  readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
+    if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)
     try {
-      this.onBatch(from, batchOf(body), principal)
+      this.onBatch(from, batchOf(payload), principal)
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error
       this.#onUnreadable(asServerId(from), error)
@@ -78,7 +78,7 @@ export class Incoming {
   }
 
   /**
-   * Takes the messages of one body.
+   * Takes the messages of one payload.
    *
    * @param principal - who has proved to be the sender. A member of the cluster may say everything.
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
@@ -86,10 +86,10 @@ export class Incoming {
   onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
     if (batch.type === 'server') return
-    const { view, replicas, turn, onStranger } = this.#options
+    const { view, replicas, iteration, onStranger } = this.#options
     this.#checkServer(batch, principal)
     replicas.tellTime()
-    turn.schedule()
+    iteration.schedule()
     const server = asServerId(from)
     // We have no address yet for a server that the coordinators have not announced, so it could not be
     // answered. Its configurations must not reach a replica either.
@@ -140,10 +140,10 @@ export class Incoming {
     if (!principal.member) throw noMember(principal)
   }
 
-  #requestsIn(client: string, body: Body, principal: Principal): readonly ClientMessage[] {
+  #requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
     // Messages of servers have wider bounds, so those of a user are refused unread.
-    if (body instanceof Uint8Array && isOfServer(body)) throw noMember(principal)
-    const batch = body instanceof Uint8Array ? clientsBatchOf(body) : body
+    if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
+    const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
     if (batch.type === 'chain') this.#checkServer(batch, principal)
     if (batch.type !== 'client') return []
     const other = this.#otherClusterOf(batch)
@@ -160,8 +160,8 @@ export class Incoming {
   }
 
   #onChainMessage(from: ServerId, chain: ChainId, message: ChainMessage): void {
-    const { replicas, doors, fanOut } = this.#options
-    if (chain === DOORS) return doors.hear(message)
+    const { replicas, listeners, fanOut } = this.#options
+    if (chain === LISTENERS) return listeners.hear(message)
     const hosted = replicas.get(chain)
     // Another server may fan its values out although this one does not.
     if (hosted instanceof ReplicaHost && (message.type === 'other' || fanOut.isHolding))
@@ -182,32 +182,32 @@ export class Incoming {
 const noMember = ({ name }: Principal): FrameError =>
   new FrameError(`user "${name}" speaks as only servers of the cluster may`)
 
-/** Whether a body has messages between servers, as its first bytes say. */
-function isOfServer(body: Uint8Array): boolean {
-  // This runs for every body, so the usual beginning is read without making a reader: the id of the
+/** Whether a payload has messages between servers, as its first bytes say. */
+function isOfServer(payload: Uint8Array): boolean {
+  // This runs for every payload, so the usual beginning is read without making a reader: the id of the
   // cluster, behind one byte with its length.
-  const length = body[1] ?? 0
-  if (body[0] === FAMILY.cluster && length < 0x80) return body[2 + length] === FAMILY.chain
-  if (body[0] !== FAMILY.cluster) return body[0] === FAMILY.chain
+  const length = payload[1] ?? 0
+  if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
+  if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain
   try {
-    return familyIn(new FieldReader(body)) === FAMILY.chain
+    return familyIn(new FieldReader(payload)) === FAMILY.chain
   } catch (error) {
     if (error instanceof CodecError) return false
     throw error
   }
 }
 
-function clientsBatchOf(body: Uint8Array): RequestBatch {
+function clientsBatchOf(payload: Uint8Array): RequestBatch {
   try {
-    return decodeRequests(body)
+    return decodeRequests(payload)
   } catch (error) {
     throw error instanceof CodecError ? new FrameError(error.message) : error
   }
 }
 
-function batchOf(body: Uint8Array): RequestBatch {
+function batchOf(payload: Uint8Array): RequestBatch {
   try {
-    return decodeRequests(body)
+    return decodeRequests(payload)
   } catch (error) {
     const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
     throw isOther ? error : new FrameError(error.message)

@@ -3,7 +3,7 @@ import type { ChainId, Epoch } from '../protocol/ids.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { DataServerPorts } from './ports.ts'
 
-/** The newest configuration of each chain that this server has heard of, now or in an earlier life. */
+/** The newest configuration of each chain that this server has heard of, now or in an earlier incarnation. */
 export class KnownConfigurations {
   readonly #view: ClusterView
   readonly #memory: DataServerPorts['memory']

@@ -1,5 +1,5 @@
 /**
- * Requests of the other doors of this process. They are handled like those of native clients, and answered by
+ * Requests of the other listeners of this process. They are handled like those of native clients, and answered by
  * a call.
  */
 import { OPERATORS } from '../protocol/access.ts'
@@ -17,7 +17,7 @@ import {
 import { asRequestId, type ChainId, type Key, type RequestId } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { DoorTimes, isRead, kindOfRead, kindOfWrite, type RequestKind } from './door-times.ts'
+import { isRead, kindOfRead, kindOfWrite, ListenerTimes, type RequestKind } from './listener-times.ts'
 import type { HostedReplica } from './replica-host.ts'
 import type { Scheduler, WorkQueue } from './scheduler.ts'
 
@@ -43,7 +43,7 @@ export class LocalCalls {
   readonly #scheduler: Scheduler
   /** Takes the reads of asynchronous tasks, such as KEYS, which go on outside of their connection's queue. */
   readonly #tasks: WorkQueue
-  readonly times = new DoorTimes()
+  readonly times = new ListenerTimes()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
   /** Local requests count down from zero, those of native clients up. */
   #last = 0

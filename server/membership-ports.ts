@@ -31,7 +31,7 @@ export interface MembershipServer {
   meetCluster(other: string | null): void
   /** Must stop the service before it returns. */
   loseSession(): void
-  beginLife(incarnation: Incarnation): void
+  beginIncarnation(incarnation: Incarnation): void
   learnServer(registration: ServerRegistration): void
   /** Takes a configuration. Rejects if the chain's store cannot be opened. */
   learnConfig(config: ChainConfig, reason: string | null): Promise<void>
@@ -56,7 +56,7 @@ export interface MembershipOptions {
   >
   /** Returns a number greater than every earlier one. It is durable on return. */
   readonly nextIncarnation: () => Incarnation
-  /** Gives each life's session to others that watch the tree. */
+  /** Gives each incarnation's session to others that watch the tree. */
   readonly onSession?: (client: CoordinatorClient) => void
   readonly ports: ControlPorts
 }

@@ -11,7 +11,7 @@ import {
   chainFromJson,
   chainPath,
   clusterOptionsFromJson,
-  lifePath,
+  incarnationPath,
   ownerFromJson,
   PATHS,
   reasonFromJson,
@@ -19,8 +19,8 @@ import {
   serverPath,
 } from '../runtime/cluster-znodes.ts'
 import type { ControlPorts } from '../runtime/control-ports.ts'
+import { codeOf, type IncarnationState, isGone } from './incarnation.ts'
 import { Lease } from './lease.ts'
-import { codeOf, isGone, type Life } from './life.ts'
 import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
 import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
 import { Reports } from './reports.ts'
@@ -35,7 +35,7 @@ export class Membership {
   readonly #ports: ControlPorts
   readonly #logger: ControlPorts['logger']
   readonly #ownTree: OwnTree
-  #life: Life | null = null
+  #incarnation: IncarnationState | null = null
   #closed = false
 
   constructor(options: MembershipOptions) {
@@ -46,7 +46,7 @@ export class Membership {
     this.#ownTree = new OwnTree(options)
   }
 
-  /** Begins the first life. After the loss of a session, the next life begins by itself. */
+  /** Begins the first incarnation. After the loss of a session, the next incarnation begins by itself. */
   start(incarnation: Incarnation): void {
     this.#inBackground(this.#findTree(() => incarnation))
   }
@@ -59,23 +59,23 @@ export class Membership {
     const incarnation = admit()
     await this.#delegationsEnd()
     if (this.#closed) return found.client.close()
-    this.#beginLife(found, incarnation)
+    this.#beginIncarnation(found, incarnation)
   }
 
   /**
-   * Waits until no client answers reads on behalf of the life that is over. Once the manager hears of the
-   * next life, or sees the session closed, it drops the old one at once, and writes go on without it.
+   * Waits until no client answers reads on behalf of the incarnation that is over. Once the manager hears of the
+   * next incarnation, or sees the session closed, it drops the old one at once, and writes go on without it.
    */
   async #delegationsEnd(): Promise<void> {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
   }
 
   /** @param old - the same incarnation on the session that this one replaces. */
-  #beginLife(found: FoundTree, incarnation: Incarnation, old?: Life): Life {
+  #beginIncarnation(found: FoundTree, number: Incarnation, old?: IncarnationState): IncarnationState {
     const { client, openedAtMs, askedMs, clusterVersion } = found
-    const life: Life = {
+    const incarnation: IncarnationState = {
       client,
-      incarnation,
+      number,
       askedMs,
       previous: old?.client ?? null,
       change: null,
@@ -90,32 +90,32 @@ export class Membership {
         client,
         server: this.#server.id,
         ports: this.#ports,
-        isCurrent: () => this.#isCurrent(life) && life.previous === null,
-        onError: (error) => isGone(error) || this.#onRefused(life, error),
+        isCurrent: () => this.#isCurrent(incarnation) && incarnation.previous === null,
+        onError: (error) => isGone(error) || this.#onRefused(incarnation, error),
       }),
     }
     old?.renewals?.cancel()
-    old?.reports.passTo(life.reports)
-    this.#life = life
+    old?.reports.passTo(incarnation.reports)
+    this.#incarnation = incarnation
     client.onState((state) => {
-      if (this.#life !== life) return
+      if (this.#incarnation !== incarnation) return
       this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
-      if (state === 'connected') this.#onConnected(life)
-      if (state === 'expired') this.#onExpired(life, 'the session expired')
+      if (state === 'connected') this.#onConnected(incarnation)
+      if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
     })
-    if (client.state === 'connected') this.#onConnected(life)
-    if (client.state === 'expired') this.#onExpired(life, 'the session expired')
-    return life
+    if (client.state === 'connected') this.#onConnected(incarnation)
+    if (client.state === 'expired') this.#onExpired(incarnation, 'the session expired')
+    return incarnation
   }
 
-  #onConnected(life: Life): void {
-    if (life.previous !== null) return
-    this.#watch(life)
-    this.#inBackground(life.registered ? this.#renew(life) : this.#register(life))
+  #onConnected(incarnation: IncarnationState): void {
+    if (incarnation.previous !== null) return
+    this.#watch(incarnation)
+    this.#inBackground(incarnation.registered ? this.#renew(incarnation) : this.#register(incarnation))
     // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
-    life.reports.repeatAll()
-    life.renewals ??= this.#ports.timers.every(this.#renewEveryMs(life), () =>
-      this.#inBackground(this.#renew(life)),
+    incarnation.reports.repeatAll()
+    incarnation.renewals ??= this.#ports.timers.every(this.#renewEveryMs(incarnation), () =>
+      this.#inBackground(this.#renew(incarnation)),
     )
   }
 
@@ -123,13 +123,18 @@ export class Membership {
    * Moves to a new session if the wanted timeout has changed. It compares that with the timeout that the
    * session has asked for, because the coordinators may have granted another one.
    */
-  #followTimeout(life: Life): void {
-    if (!life.registered || life.change !== null || life.askedMs === this.#ownTree.wantedMs) return
-    const change = changeSession(life, {
+  #followTimeout(incarnation: IncarnationState): void {
+    if (
+      !incarnation.registered ||
+      incarnation.change !== null ||
+      incarnation.askedMs === this.#ownTree.wantedMs
+    )
+      return
+    const change = changeSession(incarnation, {
       ...{ server: this.#server, ownTree: this.#ownTree, timers: this.#ports.timers },
       isCurrent: (one) => this.#isCurrent(one),
       registration: (next) => this.#registration(next),
-      continueOn: (found, old) => this.#beginLife(found, old.incarnation, old),
+      continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),
       onMoved: (next) => {
         this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
         // This write comes first, so that the watches show nothing older than those of the old session did.
@@ -142,10 +147,10 @@ export class Membership {
     this.#inBackground(change)
   }
 
-  /** Ends a life whose session still lives. The lease ends first. */
-  #giveUp(life: Life, why: string): void {
-    this.#onExpired(life, why)
-    this.#inBackground(this.#delegationsEnd().then(() => life.client.close()))
+  /** Ends an incarnation whose session still lives. The lease ends first. */
+  #giveUp(incarnation: IncarnationState, why: string): void {
+    this.#onExpired(incarnation, why)
+    this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
   }
 
   /** Runs work that nobody waits for. It handles the errors that it expects; any other one is a bug. */
@@ -154,7 +159,7 @@ export class Membership {
   }
 
   /** Uses the timeout that was granted, which may be shorter than the one that was asked for. */
-  #renewEveryMs({ client }: Life): number {
+  #renewEveryMs({ client }: IncarnationState): number {
     // Renew more often if a renewal counts only after a later one has been heard.
     return Math.max(50, Math.floor(client.session.timeoutMs / (this.#options.touchLagMs > 0 ? 6 : 3)))
   }
@@ -164,47 +169,47 @@ export class Membership {
    * chains only when it has found its own cluster again: coordinators of another cluster do not know our
    * session either, and also say that it has expired.
    */
-  #onExpired(life: Life, why: string): void {
+  #onExpired(incarnation: IncarnationState, why: string): void {
     this.#server.dropLease()
-    this.#endLife(life)
-    if (life.previous !== null) this.#inBackground(life.previous.close())
+    this.#endIncarnation(incarnation)
+    if (incarnation.previous !== null) this.#inBackground(incarnation.previous.close())
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(
       this.#findTree(() => {
         this.#server.loseSession()
-        const incarnation = this.#options.nextIncarnation()
-        this.#logger.warn({ incarnation }, 'rejoining as a new incarnation')
-        this.#server.beginLife(incarnation)
-        return incarnation
+        const next = this.#options.nextIncarnation()
+        this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
+        this.#server.beginIncarnation(next)
+        return next
       }),
     )
   }
 
-  #endLife(life: Life): void {
-    life.renewals?.cancel()
-    life.renewals = null
-    if (this.#life === life) this.#life = null
+  #endIncarnation(incarnation: IncarnationState): void {
+    incarnation.renewals?.cancel()
+    incarnation.renewals = null
+    if (this.#incarnation === incarnation) this.#incarnation = null
   }
 
   get #path(): string {
     return serverPath(this.#server.id)
   }
 
-  /** The znode of a life, which ends with it. Only the life that has one may write the registration. */
-  #lifePath(incarnation: Incarnation): string {
-    return lifePath(this.#server.id, incarnation)
+  /** The znode of an incarnation, which ends with it. Only the incarnation that has one may write the registration. */
+  #incarnationPath(incarnation: Incarnation): string {
+    return incarnationPath(this.#server.id, incarnation)
   }
 
-  #registration(life: Life): string {
+  #registration(incarnation: IncarnationState): string {
     const registration: ServerRegistration = {
       ...this.#options.registration,
       clusterId: this.#options.clusterId,
-      incarnation: life.incarnation,
+      incarnation: incarnation.number,
       holds: this.#server.holds,
       ...(this.#server.seen !== undefined && { seen: this.#server.seen }),
-      sessionTimeoutMs: life.client.session.timeoutMs,
-      ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: life.askedMs }),
+      sessionTimeoutMs: incarnation.client.session.timeoutMs,
+      ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
       movesSlots: true,
@@ -212,51 +217,52 @@ export class Membership {
     return JSON.stringify(registration)
   }
 
-  async #register(life: Life): Promise<void> {
-    for (let tries = 0; this.#isCurrent(life) && !life.registered; tries++) {
+  async #register(incarnation: IncarnationState): Promise<void> {
+    for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.registered; tries++) {
       const sentAt = this.#server.clock.nowMs()
       try {
-        await life.client.multi([
-          { type: 'check', path: PATHS.cluster, version: life.clusterVersion },
-          { type: 'create', path: this.#lifePath(life.incarnation), data: null, ephemeral: true },
-          { type: 'create', path: this.#path, data: this.#registration(life), ephemeral: true },
+        await incarnation.client.multi([
+          { type: 'check', path: PATHS.cluster, version: incarnation.clusterVersion },
+          { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
+          { type: 'create', path: this.#path, data: this.#registration(incarnation), ephemeral: true },
         ])
-        life.registered = true
-        this.#renewed(life, sentAt)
-        this.#logger.info({ incarnation: life.incarnation }, 'registered')
+        incarnation.registered = true
+        this.#renewed(incarnation, sentAt)
+        this.#logger.info({ incarnation: incarnation.number }, 'registered')
       } catch (error) {
-        if (isGone(error)) return // the next connection, or the next life, tries again
-        if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(life)
+        if (isGone(error)) return // the next connection, or the next incarnation, tries again
+        if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
         // After a bad version, the tree has changed since we looked, and the watch on it tells whose it is
         // now.
-        else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION') this.#onRefused(life, error)
+        else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION')
+          this.#onRefused(incarnation, error)
         await this.#pause(Math.min(100 * (tries + 1), 1000))
       }
     }
   }
 
   /**
-   * Frees a name that is taken. If an earlier life of this very directory has it, that life is over, because
+   * Frees a name that is taken. If an earlier incarnation of this very directory has it, that incarnation is over, because
    * this process holds the directory's lock. So there is no need to wait for its session to expire. The
    * server of another directory may well be alive.
    *
-   * The znode of the earlier life is deleted with its registration, and every write to a registration checks
+   * The znode of the earlier incarnation is deleted with its registration, and every write to a registration checks
    * that znode. Otherwise:
    * 1. n1 sends a renewal to a member whose way to the leader is slow, and is killed.
-   * 2. Its next life takes the name over another member, joins, and serves.
-   * 3. The renewal arrives. The registration names the life that is over, and the manager drops n1, whose
+   * 2. Its next incarnation takes the name over another member, joins, and serves.
+   * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1, whose
    *    lease lives.
    */
-  async #makeRoom(life: Life): Promise<void> {
+  async #makeRoom(incarnation: IncarnationState): Promise<void> {
     try {
-      const { data, stat } = await life.client.getData(this.#path)
-      if (!this.#isCurrent(life)) return // the name may belong to our next session by now
+      const { data, stat } = await incarnation.client.getData(this.#path)
+      if (!this.#isCurrent(incarnation)) return // the name may belong to our next session by now
       const earlier = registrationFromJson(decoder.decode(data))
       if (
-        stat.ephemeralOwner === life.client.session.sessionId &&
-        earlier?.incarnation === life.incarnation
+        stat.ephemeralOwner === incarnation.client.session.sessionId &&
+        earlier?.incarnation === incarnation.number
       ) {
-        life.registered = true // the reply to our own create was lost
+        incarnation.registered = true // the reply to our own create was lost
         return
       }
       if (earlier === null) {
@@ -273,60 +279,64 @@ export class Membership {
         )
         return
       }
-      await life.client.multi([
-        { type: 'delete', path: this.#lifePath(earlier.incarnation) },
+      await incarnation.client.multi([
+        { type: 'delete', path: this.#incarnationPath(earlier.incarnation) },
         { type: 'delete', path: this.#path, version: stat.version },
       ])
     } catch (error) {
-      if (!this.#isCurrent(life)) return
-      if (codeOf(error) === 'NO_NODE') await this.#forgetLifeWithoutName(life)
-      else if (!isGone(error) && codeOf(error) !== 'BAD_VERSION') this.#onRefused(life, error)
+      if (!this.#isCurrent(incarnation)) return
+      if (codeOf(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
+      else if (!isGone(error) && codeOf(error) !== 'BAD_VERSION') this.#onRefused(incarnation, error)
     }
   }
 
-  /** Deletes the znode of a life whose registration an operator has deleted. */
-  async #forgetLifeWithoutName(life: Life): Promise<void> {
+  /** Deletes the znode of an incarnation whose registration an operator has deleted. */
+  async #forgetIncarnationWithoutName(incarnation: IncarnationState): Promise<void> {
     try {
-      await life.client.delete(this.#lifePath(life.incarnation))
+      await incarnation.client.delete(this.#incarnationPath(incarnation.number))
     } catch (error) {
-      if (!isGone(error) && codeOf(error) !== 'NO_NODE') this.#onRefused(life, error)
+      if (!isGone(error) && codeOf(error) !== 'NO_NODE') this.#onRefused(incarnation, error)
     }
   }
 
   /** Renews the lease by a committed write, because a ping would prove nothing (ARCHITECTURE §5). */
-  async #renew(life: Life): Promise<void> {
-    if (!life.registered || !this.#isCurrent(life)) return
+  async #renew(incarnation: IncarnationState): Promise<void> {
+    if (!incarnation.registered || !this.#isCurrent(incarnation)) return
     const sentAt = this.#server.clock.nowMs()
     try {
-      const [, written] = await life.client.multi([
-        { type: 'check', path: this.#lifePath(life.incarnation), version: -1 },
-        { type: 'setData', path: this.#path, data: this.#registration(life) },
+      const [, written] = await incarnation.client.multi([
+        { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
+        { type: 'setData', path: this.#path, data: this.#registration(incarnation) },
       ])
       // Coordinators that were restored from an old copy may have given it back to the previous session.
-      if (written && 'stat' in written && written.stat.ephemeralOwner !== life.client.session.sessionId)
+      if (
+        written &&
+        'stat' in written &&
+        written.stat.ephemeralOwner !== incarnation.client.session.sessionId
+      )
         return
-      this.#renewed(life, sentAt)
-      life.reports.repeatUnconfirmed()
+      this.#renewed(incarnation, sentAt)
+      incarnation.reports.repeatUnconfirmed()
     } catch (error) {
       if (isGone(error)) return
-      if (codeOf(error) !== 'NO_NODE') return this.#onRefused(life, error)
-      life.registered = false // an operator removed it
-      await this.#register(life)
+      if (codeOf(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      incarnation.registered = false // an operator removed it
+      await this.#register(incarnation)
     }
   }
 
-  #renewed(life: Life, sentAtMs: number): void {
-    if (!this.#isCurrent(life) || this.#server.storageError !== null) return
-    if (life.change === 'without lease') return
-    this.#followTimeout(life)
-    const { timeoutMs: grantedMs, lastZxid } = life.client.session
-    const untilMs = life.lease.renewed({ sentAtMs, grantedMs, lastZxid })
+  #renewed(incarnation: IncarnationState, sentAtMs: number): void {
+    if (!this.#isCurrent(incarnation) || this.#server.storageError !== null) return
+    if (incarnation.change === 'without lease') return
+    this.#followTimeout(incarnation)
+    const { timeoutMs: grantedMs, lastZxid } = incarnation.client.session
+    const untilMs = incarnation.lease.renewed({ sentAtMs, grantedMs, lastZxid })
     if (untilMs !== null) return this.#server.renewLease(untilMs)
-    if (!life.complained)
+    if (!incarnation.complained)
       this.#logger.error(
         'this ensemble is Apache ZooKeeper, and this server was not told its tick: it takes no lease, so its strong reads travel the chain. Start it with --coordinator-tick <tickTime>',
       )
-    life.complained = true
+    incarnation.complained = true
   }
 
   /**
@@ -334,54 +344,54 @@ export class Membership {
    * The manager may have closed the tree, the secret may be another cluster's, or somebody may have set a
    * quota. Without a lease, this server answers strong reads by barriers only.
    */
-  #onRefused(life: Life, error: unknown): void {
+  #onRefused(incarnation: IncarnationState, error: unknown): void {
     if (!(error instanceof CoordinatorError)) throw error
-    if (life.refusal === error.code) return
-    life.refusal = error.code
+    if (incarnation.refusal === error.code) return
+    incarnation.refusal = error.code
     this.#logger.error(
       error.code === 'NO_AUTH' ? SHUT_OUT : `the coordinators refuse this server: ${error.message}`,
     )
   }
 
-  #isCurrent(life: Life): boolean {
-    return this.#life === life && !this.#closed
+  #isCurrent(incarnation: IncarnationState): boolean {
+    return this.#incarnation === incarnation && !this.#closed
   }
 
-  #watch(life: Life): void {
-    if (life.watched.has('/')) return
-    life.watched.add('/')
-    life.client.watchData(PATHS.cluster, (znode) => {
-      if (this.#isCurrent(life)) this.#onCluster(life, znode)
+  #watch(incarnation: IncarnationState): void {
+    if (incarnation.watched.has('/')) return
+    incarnation.watched.add('/')
+    incarnation.client.watchData(PATHS.cluster, (znode) => {
+      if (this.#isCurrent(incarnation)) this.#onCluster(incarnation, znode)
     })
-    this.#options.onSession?.(life.client)
-    life.client.watchChildren(PATHS.servers, (servers) => {
-      for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(life, id))
+    this.#options.onSession?.(incarnation.client)
+    incarnation.client.watchChildren(PATHS.servers, (servers) => {
+      for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
       // Before the manager drops a server, the others must give a sign of life. This is ours.
-      this.#inBackground(this.#renew(life))
+      this.#inBackground(this.#renew(incarnation))
     })
-    life.client.watchChildren(PATHS.chains, (chains) => {
-      for (const id of chains ?? []) this.#watchChain(life, asChainId(id))
+    incarnation.client.watchChildren(PATHS.chains, (chains) => {
+      for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
     })
   }
 
   /** Notices a tree that was written anew. If the znode is gone, the rest of the tree is still ours. */
-  #onCluster(life: Life, znode: Znode | null): void {
+  #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
     if (znode === null) return this.#complain(PATHS.cluster, 'is gone')
-    life.clusterVersion = znode.stat.version
+    incarnation.clusterVersion = znode.stat.version
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
-    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(life, options)
+    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(incarnation, options)
     if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
-    this.#giveUp(life, 'the coordinators no longer serve this cluster')
+    this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
   /** Keeps the options of the cluster, which an operator may have changed. */
-  #learnOptions(life: Life, options: ClusterOptions): void {
+  #learnOptions(incarnation: IncarnationState, options: ClusterOptions): void {
     const { memory } = this.#options
     if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
     try {
       memory?.learnOptions(options)
-      this.#followTimeout(life)
+      this.#followTimeout(incarnation)
     } catch (error) {
       this.#server.failStorage(error as Error)
     }
@@ -393,36 +403,36 @@ export class Membership {
    * before.
    */
   meet(server: ServerId): void {
-    if (this.#life !== null) this.#inBackground(this.#lookAtServer(this.#life, server))
+    if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
   }
 
   /** Reads a registration when it appears. Do not watch its data, because every renewal rewrites it. */
-  async #lookAtServer(life: Life, id: string): Promise<void> {
+  async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
     const path = serverPath(id)
-    if (life.watched.has(path)) return
-    life.watched.add(path)
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
     let registration: ServerRegistration | null | 'unread' = 'unread'
-    while (registration === 'unread' && this.#isCurrent(life)) {
+    while (registration === 'unread' && this.#isCurrent(incarnation)) {
       try {
-        registration = registrationFromJson(decoder.decode((await life.client.getData(path)).data))
+        registration = registrationFromJson(decoder.decode((await incarnation.client.getData(path)).data))
       } catch (error) {
         // Try again: nobody would tell of this server once more, and its neighbour could never answer it.
         if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_MOVED') break
       }
     }
-    life.watched.delete(path)
-    if (registration === 'unread' || !this.#isCurrent(life)) return
+    incarnation.watched.delete(path)
+    if (registration === 'unread' || !this.#isCurrent(incarnation)) return
     // A registration under a wrong name would send everybody to the wrong place.
     if (registration?.server !== id) this.#complain(path, 'is no registration of that server')
     else this.#server.learnServer(registration)
   }
 
-  #watchChain(life: Life, chain: ChainId): void {
+  #watchChain(incarnation: IncarnationState, chain: ChainId): void {
     const path = chainPath(chain)
-    if (life.watched.has(path)) return
-    life.watched.add(path)
-    life.client.watchData(path, (znode) => {
-      if (znode === null || !this.#isCurrent(life)) return
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
+    incarnation.client.watchData(path, (znode) => {
+      if (znode === null || !this.#isCurrent(incarnation)) return
       const json = decoder.decode(znode.data)
       const config = chainFromJson(chain, json)
       if (config === null) return this.#complain(path, 'holds no configuration of that chain')
@@ -443,7 +453,7 @@ export class Membership {
 
   /** Tells the manager where a replica stands. The newest report replaces the earlier ones. */
   report(chain: ChainId, report: ReplicaReport): void {
-    if (report.incarnation === this.#life?.incarnation) this.#life.reports.send(chain, report)
+    if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
   }
 
   #pause(ms: number): Promise<void> {
@@ -456,11 +466,11 @@ export class Membership {
   async stop(): Promise<void> {
     this.#closed = true
     await this.#ownTree.stop()
-    const life = this.#life
-    if (life === null) return
-    this.#endLife(life)
+    const incarnation = this.#incarnation
+    if (incarnation === null) return
+    this.#endIncarnation(incarnation)
     await this.#delegationsEnd()
-    await Promise.all([life.client.close(), life.previous?.close()])
+    await Promise.all([incarnation.client.close(), incarnation.previous?.close()])
   }
 
   /** Ends the session after the disk has failed, which tells the manager. */

@@ -1,17 +1,17 @@
 /** The metrics of a data server. docs/OPERATIONS.md says for each what to do when it is bad. */
 import { membersWanted } from '../protocol/cluster.ts'
 import type { LatencyHistogram } from '../runtime/latency.ts'
-import { CERTIFICATE_FAMILIES, type CertificateSight } from '../runtime/metrics/certificate-metrics.ts'
+import { CERTIFICATE_FAMILIES, type CertificateView } from '../runtime/metrics/certificate-metrics.ts'
 import { diskFamilies } from '../runtime/metrics/disk-metrics.ts'
 import { counter, type Family, gauge, MetricPage, type Row } from '../runtime/metrics/metric-page.ts'
 import type { DataServerStatus } from './data-server.ts'
-import type { DoorTimes } from './door-times.ts'
+import type { ListenerTimes } from './listener-times.ts'
 
 type ReplicaNumbers = DataServerStatus['replicas'][number]
 
-export interface ServerSight extends CertificateSight {
+export interface ServerView extends CertificateView {
   readonly status: DataServerStatus
-  readonly doors: ReadonlyMap<string, DoorTimes>
+  readonly listeners: ReadonlyMap<string, ListenerTimes>
   readonly syncTimes: LatencyHistogram
   /** Number of configurations of a chain that this process has adopted. */
   readonly configurationsOf: (chain: ReplicaNumbers['chain']) => number
@@ -19,30 +19,35 @@ export interface ServerSight extends CertificateSight {
   readonly unready: string | null
 }
 
-export const serverMetrics = (look: () => ServerSight): MetricPage<ServerSight> =>
+export const serverMetrics = (look: () => ServerView): MetricPage<ServerView> =>
   new MetricPage([...REQUESTS, ...SERVER, ...CERTIFICATE_FAMILIES, ...REPLICAS], look)
 
-const REQUESTS: readonly Family<ServerSight>[] = [
+const REQUESTS: readonly Family<ServerView>[] = [
   {
     type: 'histogram',
     name: 'catenary_request_seconds',
     help: 'Time from a request to its answer, by operation and, for reads, consistency; without failures',
-    times: ({ doors }) =>
-      [...doors].flatMap(([door, { byKind }]) =>
-        byKind.map(({ operation, consistency, times }) => [{ door, operation, consistency }, times] as const),
+    times: ({ listeners }) =>
+      [...listeners].flatMap(([listener, { byKind }]) =>
+        byKind.map(
+          ({ operation, consistency, times }) => [{ listener, operation, consistency }, times] as const,
+        ),
       ),
   },
-  counter('catenary_requests_failed_total', 'Refused requests by error code, with redirects', ({ doors }) =>
-    [...doors].flatMap(([door, { failures }]) =>
-      [...failures].map(([code, count]): Row => [{ door, code }, count]),
-    ),
+  counter(
+    'catenary_requests_failed_total',
+    'Refused requests by error code, with redirects',
+    ({ listeners }) =>
+      [...listeners].flatMap(([listener, { failures }]) =>
+        [...failures].map(([code, count]): Row => [{ listener, code }, count]),
+      ),
   ),
   gauge('catenary_requests_pending', 'Requests without an answer', ({ status }) => status.pendingRequests),
 ]
 
-const SERVER: readonly Family<ServerSight>[] = [
+const SERVER: readonly Family<ServerView>[] = [
   gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
-  ...diskFamilies<ServerSight>(({ status }) => status.disk),
+  ...diskFamilies<ServerView>(({ status }) => status.disk),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) => +(status.storage === 'ok')),
   gauge('catenary_other_cluster', '1 while the reached coordinators serve another cluster', ({ status }) =>
     status.otherCluster === null ? 0 : 1,
@@ -57,7 +62,7 @@ const SERVER: readonly Family<ServerSight>[] = [
     'Time that was left at the last renewal of the lease; below 0 if it had expired',
     ({ status }) => status.leaseMarginMs / 1000,
   ),
-  counter('catenary_lease_lapses_total', 'Expired leases', ({ status }) => status.leaseLapses),
+  counter('catenary_lease_expiries_total', 'Expired leases', ({ status }) => status.leaseExpiries),
   {
     type: 'histogram',
     name: 'catenary_fsync_seconds',
@@ -69,10 +74,10 @@ const SERVER: readonly Family<ServerSight>[] = [
     'Records of the log that a power cut would lose',
     ({ status }) => status.unsyncedRecords,
   ),
-  ...(['messages', 'bodies', 'bytes'] as const).map((what) =>
-    counter<ServerSight>(
+  ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
+    counter<ServerView>(
       `catenary_link_${what}_total`,
-      `Sent to other servers: ${what}. Several messages share a body`,
+      `Sent to other servers: ${what}. Several messages share a payload`,
       ({ status }) => status.traffic?.[what] ?? 0,
     ),
   ),
@@ -83,7 +88,7 @@ type OfReplica = (replica: ReplicaNumbers) => number | boolean | null
 /** A number of each replica; null leaves it out. */
 const each =
   (value: OfReplica) =>
-  ({ status }: ServerSight): Row[] =>
+  ({ status }: ServerView): Row[] =>
     status.replicas.flatMap((replica): Row[] => {
       const number = value(replica)
       return number === null ? [] : [[{ chain: replica.chain }, Number(number)]]
@@ -98,13 +103,13 @@ const gaugeOfLinks = (
   help: string,
   value: (successor: NonNullable<ReplicaNumbers['successor']>) => number,
 ) =>
-  gauge(name, help, ({ status }: ServerSight) =>
+  gauge(name, help, ({ status }: ServerView) =>
     status.replicas.flatMap(({ chain, successor }): Row[] =>
       successor === null ? [] : [[{ chain, successor: successor.server }, value(successor)]],
     ),
   )
 
-const REPLICAS: readonly Family<ServerSight>[] = [
+const REPLICAS: readonly Family<ServerView>[] = [
   gauge(
     'catenary_replica_role',
     '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
@@ -121,8 +126,8 @@ const REPLICAS: readonly Family<ServerSight>[] = [
     const { cluster, replicas } = status
     return cluster ? replicas.map(({ chain }): Row => [{ chain }, membersWanted(cluster, chain)]) : []
   }),
-  counter('catenary_configurations_total', 'Configurations adopted since the start', (sight) =>
-    each(({ chain }) => sight.configurationsOf(chain))(sight),
+  counter('catenary_configurations_total', 'Configurations adopted since the start', (view) =>
+    each(({ chain }) => view.configurationsOf(chain))(view),
   ),
   counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (of) => of.commit),
   gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (of) => of.dirty),

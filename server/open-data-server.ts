@@ -53,7 +53,7 @@ const LINK_LINES_PER_SECOND = 1
 /** Recovers what the disk holds, then listens. */
 export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
-  const sent = { messages: 0, bodies: 0, bytes: 0 }
+  const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
   const linkBroke = closedLines(logger, 'the link with another server broke', LINK_LINES_PER_SECOND)
   const notSent = closedLines(logger, 'another server was not sent what it needs', LINK_LINES_PER_SECOND)
@@ -66,7 +66,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     secure,
     ...(certificates !== undefined && { certificates }),
     events: {
-      onBody: server.incoming.onBody,
+      onPayload: server.incoming.onPayload,
       onDown: (peer, reason) => {
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
         server.onDown(peer)
@@ -87,7 +87,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
     stopwatchMs: () => performance.now(),
     timers: nodeTimers,
     logger: options.logger,
-    atTurnEnd: setImmediate,
+    atIterationEnd: setImmediate,
     onBug: endWithBug,
     openWal: (events) => {
       const opened = openServerWal(options, events)

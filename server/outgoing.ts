@@ -1,21 +1,21 @@
 /**
- * Gathers the messages of a turn by receiver, encodes them and sends them. Each receiver gets one body, or
+ * Gathers the messages of a turn by receiver, encodes them and sends them. Each receiver gets one payload, or
  * several where one would get too long.
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ServerMessage } from '../protocol/client-messages.ts'
-import { type ChainItem, encodeChainBodies } from '../protocol/codec/chain-codec.ts'
-import { encodeServerBodies } from '../protocol/codec/client-codec.ts'
+import { type ChainItem, encodeChainPayloads } from '../protocol/codec/chain-codec.ts'
+import { encodeServerPayloads } from '../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../protocol/message-bytes.ts'
 import { TRANSPORT_LIMITS, type Transport, type TransportGroups } from '../protocol/transport.ts'
 import type { Carrier, Traffic } from './ports.ts'
 
 /**
- * A body is closed at about this size. With one more value of the largest size, it is still far below what
+ * A payload is closed at about this size. With one more value of the largest size, it is still far below what
  * the transport refuses.
  */
-const BODY_BYTES = 4 * 1024 * 1024
+const PAYLOAD_BYTES = 4 * 1024 * 1024
 
 /**
  * A client that has this much to read gets no further data. Even with the largest answer on top, its
@@ -26,7 +26,7 @@ const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 /** The counts that a carrier keeps. */
 export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
 
-interface Pile<Name, Item> {
+interface Batch<Name, Item> {
   readonly to: Name
   items: Item[]
   bytes: number
@@ -45,12 +45,12 @@ const NO_LINKS: Carrier = {
 }
 
 export class Outgoing {
-  /** Takes the bodies. It is replaced once, when the server begins to listen. */
+  /** Takes the payloads. It is replaced once, when the server begins to listen. */
   carrier = NO_LINKS
-  readonly #toServers = new Piles<ServerId, ChainItem>()
-  readonly #toClients = new Piles<string, ServerMessage>()
+  readonly #toServers = new Batches<ServerId, ChainItem>()
+  readonly #toClients = new Batches<string, ServerMessage>()
   /**
-   * Clients for which the carrier took no more in this turn. They are gone, or too slow and about to be cut
+   * Clients for which the carrier took no more in this iteration. They are gone, or too slow and about to be cut
    * off.
    */
   readonly #refused = new Set<string>()
@@ -62,11 +62,11 @@ export class Outgoing {
   }
 
   toServer(to: ServerId, chain: ChainId, message: ChainMessage): void {
-    const pile = this.#toServers.add(to, { chain, message })
+    const batch = this.#toServers.add(to, { chain, message })
     const bytes = chainMessageBytes(message)
     this.#onBytes(bytes)
-    pile.bytes += bytes
-    if (pile.bytes >= BODY_BYTES) this.#sendServer(pile)
+    batch.bytes += bytes
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendServer(batch)
   }
 
   /** Whether to stop working for this client. */
@@ -82,17 +82,17 @@ export class Outgoing {
 
   toClient(to: string, message: ServerMessage): void {
     if (this.#refused.has(to)) return
-    const pile = this.#toClients.add(to, message)
+    const batch = this.#toClients.add(to, message)
     const bytes = serverMessageBytes(message)
     this.#onBytes(bytes)
-    pile.bytes += bytes
-    if (pile.bytes >= BODY_BYTES) this.#sendClient(pile)
+    batch.bytes += bytes
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendClient(batch)
   }
 
   /** Sends everything, other servers first. */
   flush(): void {
-    for (const pile of this.#toServers.take()) this.#sendServer(pile)
-    for (const pile of this.#toClients.take()) this.#sendClient(pile)
+    for (const batch of this.#toServers.take()) this.#sendServer(batch)
+    for (const batch of this.#toClients.take()) this.#sendClient(batch)
     if (this.#refused.size > 0) this.#refused.clear()
     this.carrier.flush()
   }
@@ -101,56 +101,56 @@ export class Outgoing {
     this.#toClients.forget(client)
   }
 
-  #sendServer(pile: Pile<ServerId, ChainItem>): void {
-    if (pile.items.length > 0) this.carrier.toServer(pile.to, pile.items)
-    pile.items = []
-    pile.bytes = 0
+  #sendServer(batch: Batch<ServerId, ChainItem>): void {
+    if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
+    batch.items = []
+    batch.bytes = 0
   }
 
-  #sendClient(pile: Pile<string, ServerMessage>): void {
-    if (pile.items.length > 0 && !this.carrier.toClient(pile.to, pile.items)) this.#refused.add(pile.to)
-    pile.items = []
-    pile.bytes = 0
+  #sendClient(batch: Batch<string, ServerMessage>): void {
+    if (batch.items.length > 0 && !this.carrier.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
+    batch.items = []
+    batch.bytes = 0
   }
 }
 
-/** One pile of messages for each receiver. Receivers without a message cost a turn nothing. */
-class Piles<Name, Item> {
-  readonly #piles = new Map<Name, Pile<Name, Item>>()
-  /** Piles that were begun in this turn. */
-  #begun: Pile<Name, Item>[] = []
+/** One batch of messages for each receiver. Receivers without a message cost a turn nothing. */
+class Batches<Name, Item> {
+  readonly #batches = new Map<Name, Batch<Name, Item>>()
+  /** Batches that were begun in this iteration. */
+  #begun: Batch<Name, Item>[] = []
 
-  add(to: Name, item: Item): Pile<Name, Item> {
-    let pile = this.#piles.get(to)
-    if (pile === undefined) {
-      pile = { to, items: [], bytes: 0 }
-      this.#piles.set(to, pile)
+  add(to: Name, item: Item): Batch<Name, Item> {
+    let batch = this.#batches.get(to)
+    if (batch === undefined) {
+      batch = { to, items: [], bytes: 0 }
+      this.#batches.set(to, batch)
     }
-    if (pile.bytes === 0) this.#begun.push(pile)
-    pile.items.push(item)
-    return pile
+    if (batch.bytes === 0) this.#begun.push(batch)
+    batch.items.push(item)
+    return batch
   }
 
   bytesOf(to: Name): number {
-    return this.#piles.get(to)?.bytes ?? 0
+    return this.#batches.get(to)?.bytes ?? 0
   }
 
   /**
-   * Returns this turn's piles in the order in which they were begun. A pile that was already sent because it
+   * Returns this iteration's batches in the order in which they were begun. A batch that was already sent because it
    * was full may be among them, empty or twice.
    */
-  take(): readonly Pile<Name, Item>[] {
+  take(): readonly Batch<Name, Item>[] {
     const begun = this.#begun
     if (begun.length > 0) this.#begun = []
     return begun
   }
 
   forget(to: Name): void {
-    const pile = this.#piles.get(to)
-    if (pile === undefined) return
-    pile.items = []
-    pile.bytes = 0
-    this.#piles.delete(to)
+    const batch = this.#batches.get(to)
+    if (batch === undefined) return
+    batch.items = []
+    batch.bytes = 0
+    this.#batches.delete(to)
   }
 }
 
@@ -168,13 +168,13 @@ export const carrierOver = (
 ): Carrier => ({
   toServer: (to, items) => {
     sent.messages += items.length
-    for (const body of encodeChainBodies(items, clusterId)) {
-      sent.bodies++
-      sent.bytes += body.length
-      if (!transport.send(to, body)) notSent(to, refusalOf(body))
+    for (const payload of encodeChainPayloads(items, clusterId)) {
+      sent.payloads++
+      sent.bytes += payload.length
+      if (!transport.send(to, payload)) notSent(to, refusalOf(payload))
     }
   },
-  toClient: (to, messages) => encodeServerBodies(messages).every((body) => transport.send(to, body)),
+  toClient: (to, messages) => encodeServerPayloads(messages).every((payload) => transport.send(to, payload)),
   ...(transport.groups !== undefined && toGroups(transport.groups, clusterId, sent)),
   waitingBytes: (to) => transport.waitingBytes(to),
   setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
@@ -186,7 +186,7 @@ export const carrierOver = (
 
 const refusalOf = ({ length }: Uint8Array): string =>
   length > TRANSPORT_LIMITS.frameBytesMax
-    ? `a body has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
+    ? `a payload has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
     : `its queue has no room for ${length} bytes, or its address is not known`
 
 const toGroups = (
@@ -195,11 +195,11 @@ const toGroups = (
   sent: Sent,
 ): Pick<Carrier, 'toAll' | 'hearAll'> => ({
   toAll: (chain, message) => {
-    const [body] = encodeChainBodies([{ chain, message }], clusterId)
-    if (body === undefined || !groups.send(chain, body)) return false
+    const [payload] = encodeChainPayloads([{ chain, message }], clusterId)
+    if (payload === undefined || !groups.send(chain, payload)) return false
     sent.messages++
-    sent.bodies++
-    sent.bytes += body.length
+    sent.payloads++
+    sent.bytes += payload.length
     return true
   },
   hearAll: (chain) => groups.join(chain),

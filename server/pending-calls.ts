@@ -1,7 +1,7 @@
 import type { Principal } from '../protocol/access.ts'
 import { asRequestId, type RequestId } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import type { RequestKind } from './door-times.ts'
+import type { RequestKind } from './listener-times.ts'
 
 /** A request that a replica will answer. */
 interface PendingCall {
@@ -9,7 +9,7 @@ interface PendingCall {
   readonly client: string
   /** The number that the client gave the request. */
   readonly call: number
-  /** The kind of the request, as `DoorTimes` counts it. */
+  /** The kind of the request, as `ListenerTimes` counts it. */
   readonly kind: RequestKind
   readonly stamp: number
   readonly user: WaitingUser | null

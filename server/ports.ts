@@ -21,7 +21,7 @@ export interface DataServerPorts {
   readonly timers: Timers
   readonly logger: Logger
   /** Calls `run` once, when everything that arrives at about this moment has arrived, and never at once. */
-  readonly atTurnEnd: (run: () => void) => void
+  readonly atIterationEnd: (run: () => void) => void
   /** Takes an error that nobody expects and no caller waits for. It must end the process. */
   readonly onBug: (error: unknown) => void
   /**
@@ -61,9 +61,9 @@ export interface DataServerPorts {
 
 /** Counts what a server has sent to others, and its waits for the disk, since it started. */
 export interface Traffic {
-  /** Messages of the replication protocol. Several share a body. */
+  /** Messages of the replication protocol. Several share a payload. */
   readonly messages: number
-  readonly bodies: number
+  readonly payloads: number
   readonly bytes: number
   readonly syncs: number
 }
@@ -134,7 +134,7 @@ export interface Carrier {
   setPaused?(client: string, isPaused: boolean): void
   /** Breaks the link with a client that has sent something wrong, or too much. */
   refuse?(client: string, reason: string): void
-  /** Sends everything of this turn now. */
+  /** Sends everything of this iteration now. */
   flush(): void
   setAddress(server: ServerId, address: Address): void
   close(): PromiseLike<void>

@@ -17,7 +17,7 @@ interface Chain {
   config: ChainConfig | null
   count: number
   commit: Seq
-  /** When an entry was last seen to commit; null: never in this life. */
+  /** When an entry was last seen to commit; null: never in this incarnation. */
   committedMs: number | null
   /** Since when entries have waited while none committed; null: none waits. */
   waitingSinceMs: number | null
@@ -44,7 +44,7 @@ export class Reconfigurations {
     if (reason !== null) this.#chain(chain).why = { epoch, reason }
   }
 
-  /** Looks at a replica that had something to do in this turn. */
+  /** Looks at a replica that had something to do in this iteration. */
   look(replica: Replica): void {
     const { chain, config, log, nowMs } = replica
     const known = this.#chain(chain)

@@ -37,20 +37,20 @@ import type { DeferredStore } from './storage/deferred-store.ts'
 /** A new entry is written to the log, sent to the successor, and applied to the store. */
 const ENTRY_COPIES = 3
 
-/** Answers requests that came in by one of the server's doors. */
+/** Answers requests that came in by one of the server's listeners. */
 export interface Answers {
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /** Returns whether anybody still waits for this answer. */
   isWanted(request: RequestId): boolean
   /** Goes on with a request when the scheduler gives its connection time, unless nobody wants it by then. */
   later(request: RequestId, piece: () => void): void
-  /** Asks a client to return a delegation. Absent: this door delegates nothing. */
+  /** Asks a client to return a delegation. Absent: this listener delegates nothing. */
   recall?(holder: Holder, chain: ChainId, key: Key): void
 }
 
 /** The parts of a data server that its replicas use directly. */
 export interface HostServer {
-  readonly turn: { touch(hosted: HostedReplica): void; readonly hasTime: boolean }
+  readonly iteration: { touch(hosted: HostedReplica): void; readonly hasTime: boolean }
   readonly scheduler: Scheduler
   readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
   /** Takes messages for other servers until the turn ends. */
@@ -63,7 +63,7 @@ export interface HostServer {
   readonly shares: LinkShares
   /** Answers native clients. Their requests have numbers above zero. */
   readonly clients: Answers
-  /** Answers the other doors of this process. Their requests have numbers below zero. */
+  /** Answers the other listeners of this process. Their requests have numbers below zero. */
   readonly local: Answers
   readonly logger: Logger
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
@@ -162,7 +162,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   #touch(): void {
     if (this.#touched) return
     this.#touched = true
-    this.server.turn.touch(this)
+    this.server.iteration.touch(this)
   }
 
   onStoreFlushed(applied: Position, memberEpoch: Epoch): void {
@@ -177,7 +177,7 @@ export abstract class OutboxHost implements HostedReplica, Outbox {
   }
 
   mayWork(): boolean {
-    this.#isPostponed = !this.server.turn.hasTime
+    this.#isPostponed = !this.server.iteration.hasTime
     return !this.#isPostponed
   }
 

@@ -1,5 +1,5 @@
 /**
- * Writes the reports of one life of a server, each into an ephemeral znode of its chain (ARCHITECTURE §4).
+ * Writes the reports of one incarnation of a server, each into an ephemeral znode of its chain (ARCHITECTURE §4).
  */
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
@@ -12,7 +12,7 @@ interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
   readonly ports: Pick<ControlPorts, 'timers' | 'onBug'>
-  /** Whether this life goes on. */
+  /** Whether this incarnation goes on. */
   readonly isCurrent: () => boolean
   /** Hears why a report was not written. `repeatUnconfirmed` tries it again. */
   readonly onError: (error: unknown) => void

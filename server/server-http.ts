@@ -1,13 +1,13 @@
-/** Opens a data server's http door: health, readiness, metrics, and copies of its chains. */
+/** Opens a data server's http listener: health, readiness, metrics, and copies of its chains. */
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import type { Address } from '../protocol/transport.ts'
-import { type HttpDoor, openHttpDoor } from '../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener } from '../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../runtime/latency.ts'
 import type { Guard } from '../runtime/security/guard.ts'
 import type { NodeTls } from '../runtime/security/tls.ts'
-import { backupRoute } from './backup/backup-door.ts'
+import { backupRoute } from './backup/backup-listener.ts'
 import type { DataServer } from './data-server.ts'
 import { unreadyReason } from './readiness.ts'
 import { slotUsageRoutes } from './slot-usage.ts'
@@ -21,10 +21,10 @@ export async function openServerHttp(options: {
   readonly tls: NodeTls | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
-}): Promise<HttpDoor> {
+}): Promise<HttpListener> {
   const { server, cluster, listen, guard, tls, syncTimes, logger } = options
   const unready = (status = server.status()) => unreadyReason(status)
-  const http = await openHttpDoor({
+  const http = await openHttpListener({
     ...listen,
     ...{ logins: guard.logins, certificates: guard.certificates, tls },
     status: () => server.status(),
@@ -36,7 +36,7 @@ export async function openServerHttp(options: {
         const status = server.status()
         const configurationsOf = (chain: ChainId) => server.configurationsOf(chain)
         const certificateSeconds = tls?.secondsLeft ?? null
-        const times = { doors: server.doorTimes, syncTimes }
+        const times = { listeners: server.listenerTimes, syncTimes }
         return { status, ...times, configurationsOf, unready: unready(status), certificateSeconds }
       })
     },

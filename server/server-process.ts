@@ -10,7 +10,7 @@ import { asServerId } from '../protocol/ids.ts'
 import type { TransportEvents } from '../protocol/transport.ts'
 import { checkNodeName } from '../protocol/transport.ts'
 import { LocalStore } from '../redis/local-store.ts'
-import { openRedisDoor, type NodeDoor as RedisDoor } from '../redis/node-door.ts'
+import { openRedisListener, type NodeListener as RedisListener } from '../redis/node-listener.ts'
 import { nodeRedisPorts } from '../redis/node-ports.ts'
 import { proceduresOf } from '../redis/program.ts'
 import { ProgramHost } from '../redis/program-host.ts'
@@ -19,7 +19,7 @@ import { accessOf } from '../redis/user-access.ts'
 import { closedLines } from '../runtime/closed-lines.ts'
 import { clusterOptionsFromJson, notesFromJson, PATHS } from '../runtime/cluster-znodes.ts'
 import type { ControlPorts } from '../runtime/control-ports.ts'
-import type { HttpDoor } from '../runtime/http/listener.ts'
+import type { HttpListener } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
 import { nodeControlPorts } from '../runtime/node-control-ports.ts'
 import { type Guard, guardOf } from '../runtime/security/guard.ts'
@@ -60,20 +60,20 @@ interface ServerProcessOptions {
   readonly joinRate?: number
   /** The head sends entries of at least this size to all members at once. Default: null, it never does. */
   readonly fanOutBytes?: number | null
-  /** Port of the Redis door; 0 takes a free one; null: there is no door. */
+  /** Port of the Redis listener; 0 takes a free one; null: there is no listener. */
   readonly redisPort?: number | null
   /**
    * Port for the chains that this server follows, if there are several. Null: `REPLICA_PORT_OFFSET` above the
    * other.
    */
   readonly redisReplicaPort?: number | null
-  /** Whether the Redis door also answers for other servers. */
+  /** Whether the Redis listener also answers for other servers. */
   readonly redisProxy?: boolean
   /** The cluster's secret. Default: null, the cluster has none, and nobody has to prove who he is. */
   readonly secret?: ClusterSecret | null
-  /** Default: null, no door and no link uses TLS. */
+  /** Default: null, no listener and no link uses TLS. */
   readonly tls?: TlsFiles | null
-  /** Version of this program, which the doors show. */
+  /** Version of this program, which the listeners show. */
   readonly version?: string
   readonly logger: Logger
   /** Loads the other protocols than the chain's. Absent: a cluster with such a protocol is refused. */
@@ -125,7 +125,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     onStranger: (server) => membership?.meet(server),
     onStorageFailed: () => void membership?.abandon(),
   })
-  const http: HttpDoor = await openServerHttp({
+  const http: HttpListener = await openServerHttp({
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
@@ -197,8 +197,8 @@ const watchersOf = (guard: Guard, server: DataServer) => (session: CoordinatorCl
 interface Parts {
   readonly server: DataServer
   readonly membership: Membership | null
-  readonly redis: RedisDoor | null
-  readonly http: HttpDoor
+  readonly redis: RedisListener | null
+  readonly http: HttpListener
   readonly tls: NodeTls | null
   readonly data: DataDirectory
   readonly logger: Logger
@@ -232,7 +232,7 @@ async function openRedis(
     tls,
     programs,
   }: { readonly guard: Guard; readonly tls: NodeTls | null; readonly programs: ProgramHost },
-): Promise<RedisDoor | null> {
+): Promise<RedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster } = options
   if (redisPort === null) return null
@@ -245,7 +245,7 @@ async function openRedis(
   }
   const dial = (self: string, events: TransportEvents) =>
     openClientTransport({ transport, self, cluster, events, ...security })
-  return openRedisDoor({
+  return openRedisListener({
     programs,
     store: redisProxy ? new ProxyStore({ local, address, ports: programs.ports, dial }) : local,
     host,

@@ -5,8 +5,8 @@
  */
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import type { Timers } from '../protocol/timers.ts'
-import { lifePath, serverPath } from '../runtime/cluster-znodes.ts'
-import { codeOf, isGone, type Life } from './life.ts'
+import { incarnationPath, serverPath } from '../runtime/cluster-znodes.ts'
+import { codeOf, type IncarnationState, isGone } from './incarnation.ts'
 import type { MembershipServer } from './membership-ports.ts'
 import type { FoundTree, OwnTree } from './own-tree.ts'
 
@@ -15,19 +15,19 @@ interface Owner {
   readonly server: MembershipServer
   readonly ownTree: OwnTree
   readonly timers: Timers
-  isCurrent(life: Life): boolean
-  registration(life: Life): string
+  isCurrent(incarnation: IncarnationState): boolean
+  registration(incarnation: IncarnationState): string
   /** Ends the record of the old session without closing it, and makes one for the new session. */
-  continueOn(found: FoundTree, old: Life): Life
-  onMoved(life: Life): void
-  giveUp(life: Life, why: string): void
-  onRefused(life: Life, error: unknown): void
+  continueOn(found: FoundTree, old: IncarnationState): IncarnationState
+  onMoved(incarnation: IncarnationState): void
+  giveUp(incarnation: IncarnationState, why: string): void
+  onRefused(incarnation: IncarnationState, error: unknown): void
 }
 
 const DELEGATIONS_PAUSE_MS = 10
 const AGAIN_MS = 100
 
-export async function changeSession(old: Life, owner: Owner): Promise<void> {
+export async function changeSession(old: IncarnationState, owner: Owner): Promise<void> {
   const { server } = owner
   old.change = 'opening'
   const found = await owner.ownTree.find()
@@ -45,37 +45,48 @@ export async function changeSession(old: Life, owner: Owner): Promise<void> {
 
 /**
  * Repeats the transaction until its outcome is known. It does no harm if it has been committed before.
- * Meanwhile the server neither watches nor reports, although it seems alive. So the life ends if the
- * coordinators refuse the transaction for a session timeout. The next life begins with the new timeout.
+ * Meanwhile the server neither watches nor reports, although it seems alive. So the incarnation ends if the
+ * coordinators refuse the transaction for a session timeout. The next incarnation begins with the new timeout.
  */
-async function takeRegistration(life: Life, previous: CoordinatorClient, owner: Owner): Promise<void> {
-  const [lifeZnode, name] = [lifePath(owner.server.id, life.incarnation), serverPath(owner.server.id)]
+async function takeRegistration(
+  incarnation: IncarnationState,
+  previous: CoordinatorClient,
+  owner: Owner,
+): Promise<void> {
+  const [incarnationZnode, name] = [
+    incarnationPath(owner.server.id, incarnation.number),
+    serverPath(owner.server.id),
+  ]
   let refusedAtMs: number | null = null
-  while (owner.isCurrent(life)) {
+  while (owner.isCurrent(incarnation)) {
     try {
       // A renewal or a report that the old session has sent must not overwrite those of the new one.
       if (previous.state !== 'expired') await previous.sync()
-      await life.client.multi([
+      await incarnation.client.multi([
         // This fails once the incarnation is over: its session has ended, or its successor has made room.
-        { type: 'delete', path: lifeZnode },
-        { type: 'create', path: lifeZnode, data: null, ephemeral: true },
+        { type: 'delete', path: incarnationZnode },
+        { type: 'create', path: incarnationZnode, data: null, ephemeral: true },
         { type: 'delete', path: name },
-        { type: 'create', path: name, data: owner.registration(life), ephemeral: true },
+        { type: 'create', path: name, data: owner.registration(incarnation), ephemeral: true },
       ])
-      if (!owner.isCurrent(life)) return
-      life.previous = null
-      life.registered = true
-      owner.onMoved(life)
+      if (!owner.isCurrent(incarnation)) return
+      incarnation.previous = null
+      incarnation.registered = true
+      owner.onMoved(incarnation)
       return await previous.close()
     } catch (error) {
-      if (!owner.isCurrent(life)) return
-      if (codeOf(error) === 'NO_NODE') return owner.giveUp(life, 'the registration ended before it had moved')
+      if (!owner.isCurrent(incarnation)) return
+      if (codeOf(error) === 'NO_NODE')
+        return owner.giveUp(incarnation, 'the registration ended before it had moved')
       if (!isGone(error)) {
-        owner.onRefused(life, error)
+        owner.onRefused(incarnation, error)
         const nowMs = owner.server.clock.nowMs()
         refusedAtMs ??= nowMs
-        if (nowMs - refusedAtMs >= life.client.session.timeoutMs)
-          return owner.giveUp(life, `the coordinators refuse to move the registration (${codeOf(error)})`)
+        if (nowMs - refusedAtMs >= incarnation.client.session.timeoutMs)
+          return owner.giveUp(
+            incarnation,
+            `the coordinators refuse to move the registration (${codeOf(error)})`,
+          )
       }
       await pause(owner, AGAIN_MS)
     }

@@ -120,8 +120,8 @@ export class ValueFanOut {
     const last = entries.at(-1)
     if (last === undefined || others.length === 0) return []
     this.#fanned.set(chain, { epoch, seq: last.seq })
-    const body = encodeFanOut(chain, { type: 'values', entries })
-    const values = { type: 'other', epoch, body } as const
+    const payload = encodeFanOut(chain, { type: 'values', entries })
+    const values = { type: 'other', epoch, payload } as const
     if (this.#ports.sendToAll(chain, values)) {
       this.counts.fannedOut += entries.length
       return entries
@@ -142,7 +142,7 @@ export class ValueFanOut {
   }
 
   #say(to: ServerId, chain: ChainId, epoch: Epoch, message: FanOutMessage): void {
-    this.#ports.send(to, chain, { type: 'other', epoch, body: encodeFanOut(chain, message) })
+    this.#ports.send(to, chain, { type: 'other', epoch, payload: encodeFanOut(chain, message) })
   }
 
   /**
@@ -152,7 +152,7 @@ export class ValueFanOut {
    */
   receive(from: ServerId, chain: ChainId, message: ChainMessage): void {
     if (message.type !== 'other') return this.#inOrder(from, chain, message)
-    const said = parse(chain, message.body)
+    const said = parse(chain, message.payload)
     // EpochFence: a message of an older epoch causes nothing, not even that others may go on.
     if (said.type !== 'thin-append' && this.#isOld(chain, message.epoch)) return
     switch (said.type) {
@@ -312,9 +312,9 @@ const heldKey = (from: ServerId, chain: ChainId) => `${chain} ${from}`
 const entryKey = (chain: ChainId, { epoch, seq }: { readonly epoch: Epoch; readonly seq: Seq }) =>
   `${chain} ${epoch}:${seq}`
 
-function parse(chain: ChainId, body: Uint8Array): FanOutMessage {
+function parse(chain: ChainId, payload: Uint8Array): FanOutMessage {
   try {
-    return decodeFanOut(body)
+    return decodeFanOut(payload)
   } catch (error) {
     throw unreadableIn(chain, error)
   }

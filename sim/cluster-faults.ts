@@ -17,7 +17,7 @@ export function faultTargetOf(cluster: SimCluster) {
   return {
     scheduler: cluster.scheduler,
     network: cluster.network,
-    sight: cluster.sight,
+    view: cluster.view,
     /** Names of all client processes: plans name clients by their place in this list. */
     clients: [
       ...cluster.clients.map(({ process }) => process.name),
@@ -35,7 +35,7 @@ export function faultTargetOf(cluster: SimCluster) {
     process: (name: string) => cluster.process(name),
     disk: (name: string) => server(name)?.disk ?? coordinator(name)?.disk ?? null,
     /**
-     * Begins the next life of a process that is down. One that refuses its log stays down; that is no bug.
+     * Begins the next incarnation of a process that is down. One that refuses its log stays down; that is no bug.
      */
     start: (name: string) => cluster.start(name),
     /** Flips bits in a log of a process that is down. */

@@ -52,7 +52,7 @@ export interface ClusterShape {
    * A turn of a process gathers what arrives within this time, in microseconds. 0: each event is a turn of
    * its own.
    */
-  readonly turnUs: number
+  readonly iterationUs: number
   /**
    * Everything that comes at intervals is this many times slower than usual: ticks, heartbeats, retries and
    * timeouts.
@@ -93,7 +93,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   codec: false,
   snapshotEntries: 10_000,
   retainedBytesMax: 64 * 1024 * 1024,
-  turnUs: 0,
+  iterationUs: 0,
   pace: 1,
   rests: false,
   fanOutBytes: null,

@@ -28,7 +28,7 @@ import type { Trace } from './kernel/trace.ts'
 import { HarshSwitch } from './kernel/transport.ts'
 import { World } from './kernel/world.ts'
 import { Observer } from './observer/observer.ts'
-import type { ClusterSight } from './observer/sight.ts'
+import type { ClusterView } from './observer/view.ts'
 import { SimOperator } from './operator.ts'
 import { QuorumGroups, quorumHosts } from './quorum-groups.ts'
 import type { SimulationFailure } from './result.ts'
@@ -111,14 +111,14 @@ export class SimCluster extends World {
   readonly history: HistoryRecorder
   readonly groups: KeyGroups
   readonly harsh = new HarshSwitch()
-  readonly sight: ClusterSight
+  readonly view: ClusterView
   readonly diskModel: DiskModel
   /** The first one that was seen. */
   failure: SimulationFailure | null = null
   /** A manager gives this id to the cluster that it founds where there is none. */
   clusterId = CLUSTER_ID
   readonly #options: SimClusterOptions
-  /** Weak reads are judged by it. */
+  /** Weak reads are checked by it. */
   readonly #committed = new CommittedHistory((chain, seq) =>
     (this.copies ?? this.observer.chains).committed(chain).at(seq),
   )
@@ -133,7 +133,7 @@ export class SimCluster extends World {
     const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } = options.environment ?? CALM
     super({
       ...options,
-      turnUs: shape.turnUs,
+      iterationUs: shape.iterationUs,
       network: { latencyUs, slowShare: slowMessageShare, breakAfterUs, dialTimeoutUs: 1_000_000 },
     })
     this.shape = shape
@@ -141,9 +141,9 @@ export class SimCluster extends World {
     this.diskModel = { fsyncUs, slowShare: slowSyncShare }
     this.#dirtyMs = [0, (2 * shape.replicationFactor * latencyUs[0] + fsyncUs[0]) / 1000]
     this.coordinators = this.coordinatorNames.map((name) => this.#makeCoordinator(name))
-    this.sight = { coordinators: this.coordinators, servers: this.servers }
+    this.view = { coordinators: this.coordinators, servers: this.servers }
     const { durability, clients, znodeClients } = shape
-    this.observer = new Observer(this.sight, { durability, leasesHold: options.leasesHold ?? true })
+    this.observer = new Observer(this.view, { durability, leasesHold: options.leasesHold ?? true })
     this.copies = this.#makeCopies()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
@@ -336,7 +336,7 @@ export class SimCluster extends World {
     return isWhole
   }
 
-  /** Begins the next life of a process that is down. */
+  /** Begins the next incarnation of a process that is down. */
   start(name: string): void {
     const coordinator = this.coordinators.find((one) => one.name === name)
     if (coordinator !== undefined) return this.#startCoordinator(coordinator)

@@ -8,7 +8,7 @@ import { CommittedLog } from './observer/committed-log.ts'
 import { must } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Makes what keeps the copies alike, for one life of a process. */
+/** Makes what keeps the copies alike, for one incarnation of a process. */
 export type MakeSimHost = (process: SimProcess) => MakeHost
 
 /**

@@ -93,13 +93,13 @@ function describeChains(cluster: SimCluster): string {
 }
 
 /** Judges what the clients of the store saw; null where something has failed before. */
-export function judgeStore(cluster: SimCluster): Verdict | null {
+export function checkStore(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   return failWhereWrong(cluster, 'keys', checkGroups(operationsOf(cluster.history.events)))
 }
 
 /** Judges what the clients of the coordinators' tree saw; null where something has failed before. */
-export function judgeZnodes(cluster: SimCluster): Verdict | null {
+export function checkZnodes(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const operations = operationsOf(cluster.znodes.history.events)
@@ -119,7 +119,7 @@ function checkGroups(operations: readonly Operation[]): Verdict {
 }
 
 function failWhereWrong(cluster: SimCluster, what: 'keys' | 'znodes', verdict: Verdict): Verdict {
-  const wrong = verdict.parts.find(({ judgement }) => judgement === 'not-linearizable')
+  const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
   if (wrong !== undefined)
     cluster.failure = {
       kind: 'history',

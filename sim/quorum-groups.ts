@@ -58,15 +58,15 @@ export class QuorumGroups extends CopyGroups {
   }
 }
 
-/** Makes members of quorums that use the dice of their process. */
+/** Makes members of quorums that use the rng of their process. */
 export const quorumHosts =
   (lease: boolean): MakeSimHost =>
   (process) =>
-    makeQuorumHosts({ lease, rng: (chain) => process.rng.fork(`quorum ${chain} ${process.life}`) })
+    makeQuorumHosts({ lease, rng: (chain) => process.rng.fork(`quorum ${chain} ${process.incarnation}`) })
 
 /** Counts the log entries in a message between two members of a quorum. */
-export function raftEntryCount(body: Uint8Array): number {
-  const message = decodeRaftMessage(body)
+export function raftEntryCount(payload: Uint8Array): number {
+  const message = decodeRaftMessage(payload)
   return message.type === 'append-entries' ? message.entries.length : 0
 }
 

@@ -107,7 +107,7 @@ interface HeldMessage {
 
 export class RaftNode {
   readonly id: MemberId
-  /** The core of this life; while the member is down, that of its last one. */
+  /** The core of this incarnation; while the member is down, that of its last one. */
   raft: Raft
   up = true
   /** The disk as a power cut would leave it. */
@@ -118,7 +118,7 @@ export class RaftNode {
   pending: readonly RaftWrite[] = []
   /** Messages that wait for a write. */
   held: readonly HeldMessage[] = []
-  /** The newest write that the disk has reported. Writes count from 1 in each life. */
+  /** The newest write that the disk has reported. Writes count from 1 in each incarnation. */
   lastDurable = 0
   readonly #options: RaftNodeOptions
   #staged: Uint8Array[] = []
@@ -140,14 +140,14 @@ export class RaftNode {
 
   // Lives.
 
-  /** Ends a life. The writes that were on their way stay in `pending`: `start` says which of them arrived. */
+  /** Ends an incarnation. The writes that were on their way stay in `pending`: `start` says which of them arrived. */
   crash(): void {
     this.up = false
     this.held = []
   }
 
   /**
-   * Begins the next life. `kept` of the pending writes had reached the disk before the crash; the others are
+   * Begins the next incarnation. `kept` of the pending writes had reached the disk before the crash; the others are
    * lost.
    */
   start(kept = 0): void {

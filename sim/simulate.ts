@@ -10,7 +10,7 @@ import { CHANGES_OF_MEMBERS, DEFAULT_KINDS, type FaultKind, MOVES_OF_SLOTS } fro
 import { Nemesis } from './faults/nemesis.ts'
 import { type FaultPlan, promisesOf } from './faults/plan.ts'
 import { drawStorm } from './faults/storm.ts'
-import { finish, judgeStore, judgeZnodes, mustSoon } from './finish.ts'
+import { checkStore, checkZnodes, finish, mustSoon } from './finish.ts'
 import { Rng } from './kernel/rng.ts'
 import { Trace, type TraceReader } from './kernel/trace.ts'
 import { drawProxies, REDIS_CLIENTS, RedisRun, withRedis } from './redis/redis-run.ts'
@@ -88,7 +88,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const faults = await live(cluster, plan, redis)
   const { leasesHold, writesStay } = promisesOf(plan)
   // Everything is promised of the coordinators' tree, whatever becomes of leases and chains.
-  const verdicts = [leasesHold && writesStay ? judgeStore(cluster) : null, judgeZnodes(cluster)]
+  const verdicts = [leasesHold && writesStay ? checkStore(cluster) : null, checkZnodes(cluster)]
   return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
 }
 
@@ -128,7 +128,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
     ...drawZnodeClients(rng.fork('znode clients')),
-    turnUs: rng.pick([0, 0, 0, 20, 200]),
+    iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
     rests: true,
     ...drawReplication(rng, servers, options),
@@ -146,12 +146,12 @@ function drawReplication(
 ): Partial<ClusterShape> {
   if (replication === undefined) return {}
   if (!hasFixedMembers(replication)) return { replication }
-  const dice = rng.fork('quorum')
+  const quorumRng = rng.fork('quorum')
   return {
     replication,
-    replicationFactor: Math.min(servers, dice.pick([3, 3, 5])),
+    replicationFactor: Math.min(servers, quorumRng.pick([3, 3, 5])),
     // A snapshot is sent only where entries are gone, so entries go early.
-    retainedBytesMax: dice.pick([100, 1_000, 64 * 1024 * 1024]),
+    retainedBytesMax: quorumRng.pick([100, 1_000, 64 * 1024 * 1024]),
   }
 }
 
@@ -285,7 +285,9 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   const isWell = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // Slots move one order at a time, so each order that was given gets some more time.
-  const orders = plan.actions.filter(({ deed }) => deed.type === 'move-slots' || deed.type === 'scale-chains')
+  const orders = plan.actions.filter(
+    ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
+  )
   await mustSoon(
     cluster,
     'the chains are whole again',
@@ -322,7 +324,7 @@ function resultOf(
     plan,
     ...faults,
     undecided:
-      verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ judgement }) => judgement === 'unknown')
+      verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ conclusion }) => conclusion === 'unknown')
         .length + (redis?.undecided ?? 0),
     history: history.events,
     znodeHistory: cluster.znodes.history.events,

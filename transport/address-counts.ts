@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 
-/** Counts the connections of each address, so that one alone cannot take all that a door has to give. */
+/** Counts the connections of each address, so that one alone cannot take all that a listener has to give. */
 export class AddressCounts {
   readonly #max: number
   readonly #allMax: number

@@ -44,9 +44,9 @@ export class DiallerProof {
   }
 
   /** @throws {FrameError} the frame is no part of a proof. */
-  onFrame(body: Uint8Array): void {
+  onFrame(payload: Uint8Array): void {
     try {
-      this.#onText(new TextDecoder().decode(body))
+      this.#onText(new TextDecoder().decode(payload))
     } catch (error) {
       if (!(error instanceof ScramError)) throw error
       if (error.code !== 'invalid-proof') throw new FrameError(error.message)

@@ -96,9 +96,9 @@ export class GateVisit {
    * @returns the sender once he has proved who he is; `welcome` tells him.
    * @throws {FrameError} the frame is no part of a proof.
    */
-  onFrame(body: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
+  onFrame(payload: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
     try {
-      return this.#onText(new TextDecoder().decode(body))
+      return this.#onText(new TextDecoder().decode(payload))
     } catch (error) {
       throw error instanceof ScramError ? new FrameError(`no proof: ${error.message}`) : error
     }

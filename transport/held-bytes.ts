@@ -6,7 +6,7 @@ export interface Holder {
 }
 
 /**
- * Bounds the memory that all connections of a listener hold together: incomplete bodies, and data that wait
+ * Bounds the memory that all connections of a listener hold together: incomplete payloads, and data that wait
  * to be read. Each connection has its own bound, but ten thousand times that bound is more than a machine
  * has. Above `bytesMax`, the connection that holds most is closed.
  */

@@ -1,4 +1,4 @@
-/** Makes one GET request at an http door, over TLS if the cluster uses it. */
+/** Makes one GET request at an http listener, over TLS if the cluster uses it. */
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
 import { get as getOverTls } from 'node:https'
 import type { Address } from '../protocol/transport.ts'

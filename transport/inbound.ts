@@ -6,8 +6,8 @@ import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { Certificates } from './certificates.ts'
 import type { Gate, GateVisit } from './gate.ts'
 import type { HeldBytes } from './held-bytes.ts'
+import type { IterationFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import type { TurnFlusher } from './turn-flusher.ts'
 
 /** Events that the listener handles. */
 interface InboundEvents {
@@ -15,7 +15,7 @@ interface InboundEvents {
   refusalOf(hello: Hello): string | null
   /** Returns why the sender may not use this name, now that it is known who he is; null: he may. */
   refusalOfGuest(inbound: Inbound): string | null
-  /** The connection was accepted, and bodies may follow. */
+  /** The connection was accepted, and payloads may follow. */
   onEntered(inbound: Inbound): void
   onProtocolError(reason: string): void
   onClosed(inbound: Inbound, reason: string): void
@@ -27,7 +27,7 @@ interface InboundOptions {
   readonly self: string
   readonly cluster: string
   readonly limits: TransportLimits
-  readonly flusher: TurnFlusher
+  readonly flusher: IterationFlusher
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
   readonly held: HeldBytes
@@ -36,11 +36,11 @@ interface InboundOptions {
   /** Recognises clients by their certificates where there is no gate. Null: everybody is let in. */
   readonly certificates: Certificates | null
   readonly events: InboundEvents
-  readonly receiver: Pick<TransportEvents, 'onBody'>
+  readonly receiver: Pick<TransportEvents, 'onPayload'>
 }
 
 /**
- * Admits a connection that another node or a client has dialled. It may send bodies after its hello and, if
+ * Admits a connection that another node or a client has dialled. It may send payloads after its hello and, if
  * the listener asks for it, after a proof of who it is.
  */
 export class Inbound {
@@ -62,7 +62,7 @@ export class Inbound {
       receiver,
       events: {
         onHello: (hello) => this.#onHello(hello),
-        onProof: (body) => this.#onProof(body),
+        onProof: (payload) => this.#onProof(payload),
         onProtocolError: (reason) => events.onProtocolError(reason),
         onClosed: (reason) => events.onClosed(this, reason),
       },
@@ -106,8 +106,8 @@ export class Inbound {
     })
   }
 
-  #onProof(body: Uint8Array): void {
-    const proved = this.#visit?.onFrame(body) ?? null
+  #onProof(payload: Uint8Array): void {
+    const proved = this.#visit?.onFrame(payload) ?? null
     if (proved !== null) this.#enter(proved.principal, proved.welcome)
   }
 

@@ -1,7 +1,7 @@
 /**
- * The envelope that the nats transport puts around a body. A broker neither keeps a link nor says what it
- * lost. So each message names its sender, the life of the sender's stream to this peer, and its number in
- * that life. That is enough to notice a loss and to drop late messages.
+ * The envelope that the nats transport puts around a payload. A broker neither keeps a link nor says what it
+ * lost. So each message names its sender, the incarnation of the sender's stream to this peer, and its number in
+ * that incarnation. That is enough to notice a loss and to drop late messages.
  */
 
 import { FrameError, PROTOCOL_VERSION } from '../protocol/frame.ts'
@@ -11,8 +11,8 @@ export interface Envelope {
   /**
    * A random number. The sender draws a new one when its stream to this peer starts or has lost something.
    */
-  readonly life: number
-  /** Number of the message in this life, from 0. */
+  readonly incarnation: number
+  /** Number of the message in this incarnation, from 0. */
   readonly id: number
   /** Number of this fragment, and of all fragments of the message. */
   readonly index: number
@@ -23,8 +23,8 @@ export interface Envelope {
 }
 
 /**
- * Rises with the version of the bodies inside, because nothing else tells it to the receiver. Envelopes were
- * at version 1 when bodies were at 4.
+ * Rises with the version of the payloads inside, because nothing else tells it to the receiver. Envelopes were
+ * at version 1 when payloads were at 4.
  */
 export const ENVELOPE_VERSION = PROTOCOL_VERSION - 3
 const FIXED_BYTES = 27
@@ -32,24 +32,27 @@ const FIXED_BYTES = 27
 const FRAGMENTS_MAX = 65_536
 const NO_BYTES = new Uint8Array(0)
 
-/** Cuts a body so that each envelope, its header included, has at most `payloadBytesMax` bytes. */
+/** Cuts a payload so that each envelope, its header included, has at most `payloadBytesMax` bytes. */
 export function encodeMessage(
-  head: { readonly from: string; readonly life: number; readonly id: number },
-  body: Uint8Array,
+  head: { readonly from: string; readonly incarnation: number; readonly id: number },
+  payload: Uint8Array,
   payloadBytesMax: number,
 ): Uint8Array[] {
   const room = Math.max(1, payloadBytesMax - FIXED_BYTES - head.from.length)
-  const count = Math.max(1, Math.ceil(body.length / room))
+  const count = Math.max(1, Math.ceil(payload.length / room))
   const envelopes: Uint8Array[] = []
   for (let index = 0; index < count; index++) {
-    const fragment = body.subarray(index * room, (index + 1) * room)
+    const fragment = payload.subarray(index * room, (index + 1) * room)
     envelopes.push(encodeEnvelope({ index, count, bye: false, fragment, ...head }))
   }
   return envelopes
 }
 
-export const encodeBye = (head: { readonly from: string; readonly life: number; readonly id: number }) =>
-  encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
+export const encodeBye = (head: {
+  readonly from: string
+  readonly incarnation: number
+  readonly id: number
+}) => encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
 
 function encodeEnvelope(envelope: Envelope): Uint8Array {
   const { from, fragment } = envelope
@@ -59,7 +62,7 @@ function encodeEnvelope(envelope: Envelope): Uint8Array {
   bytes[0] = ENVELOPE_VERSION
   bytes[1] = envelope.bye ? 1 : 0
   bytes[2] = from.length
-  view.setFloat64(3, envelope.life)
+  view.setFloat64(3, envelope.incarnation)
   view.setFloat64(11, envelope.id)
   view.setUint32(19, envelope.index)
   view.setUint32(23, envelope.count)
@@ -74,11 +77,11 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   if (bytes.length < start || bytes[0] !== ENVELOPE_VERSION)
     throw new FrameError('not an envelope of this version')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const [life, id] = [view.getFloat64(3), view.getFloat64(11)]
+  const [incarnation, id] = [view.getFloat64(3), view.getFloat64(11)]
   const [index, count] = [view.getUint32(19), view.getUint32(23)]
-  if (!Number.isSafeInteger(life) || !Number.isSafeInteger(id) || id < 0)
+  if (!Number.isSafeInteger(incarnation) || !Number.isSafeInteger(id) || id < 0)
     throw new FrameError('bad message number')
   if (index >= count || count > FRAGMENTS_MAX) throw new FrameError(`bad fragment ${index} of ${count}`)
   const from = String.fromCharCode(...bytes.subarray(FIXED_BYTES, start))
-  return { from, life, id, index, count, bye: bytes[1] === 1, fragment: bytes.subarray(start) }
+  return { from, incarnation, id, index, count, bye: bytes[1] === 1, fragment: bytes.subarray(start) }
 }

@@ -7,12 +7,12 @@ interface NatsGroupsOptions {
   readonly self: string
   readonly cluster: string
   readonly frameBytesMax: number
-  readonly onBody: (from: string, body: Uint8Array) => void
+  readonly onPayload: (from: string, payload: Uint8Array) => void
   readonly onProtocolError: (reason: string) => void
 }
 
 interface OwnStream {
-  readonly life: number
+  readonly incarnation: number
   nextId: number
 }
 
@@ -32,10 +32,10 @@ export class NatsGroups {
   /** Begins to hear a group, but not the messages of this node itself. */
   join(group: string, guard: (run: () => void) => void): void {
     if (this.#inboxes.has(group)) return
-    const { connection, self, frameBytesMax, onBody, onProtocolError } = this.#options
+    const { connection, self, frameBytesMax, onPayload, onProtocolError } = this.#options
     const inbox = new NatsInbox(frameBytesMax, {
-      onBody: (from, body) => {
-        if (from !== self) onBody(from, body)
+      onPayload: (from, payload) => {
+        if (from !== self) onPayload(from, payload)
       },
       onUp: () => {},
       onDown: () => {},
@@ -52,15 +52,15 @@ export class NatsGroups {
   }
 
   /** @returns the number of bytes given to the broker. */
-  publish(group: string, body: Uint8Array, payloadBytesMax: number): number {
+  publish(group: string, payload: Uint8Array, payloadBytesMax: number): number {
     const own = this.#own.get(group) ?? {
-      life: Math.floor(Math.random() * Number.MAX_SAFE_INTEGER),
+      incarnation: Math.floor(Math.random() * Number.MAX_SAFE_INTEGER),
       nextId: 0,
     }
     this.#own.set(group, own)
-    const head = { from: this.#options.self, life: own.life, id: own.nextId++ }
+    const head = { from: this.#options.self, incarnation: own.incarnation, id: own.nextId++ }
     let bytes = 0
-    for (const envelope of encodeMessage(head, body, payloadBytesMax)) {
+    for (const envelope of encodeMessage(head, payload, payloadBytesMax)) {
       bytes += envelope.length
       this.#options.connection.publish(this.#subjectOf(group), envelope)
     }

@@ -10,7 +10,7 @@ const FORGET_MS = 10 * 60_000
 const PARTIAL_MS = 30_000
 
 interface InboxEvents {
-  onBody(from: string, body: Uint8Array): void
+  onPayload(from: string, payload: Uint8Array): void
   onUp(from: string): void
   /** @param left - whether the sender has said that it leaves. */
   onDown(from: string, reason: string, left: boolean): void
@@ -25,7 +25,7 @@ interface Partial {
 }
 
 interface Sender {
-  life: number
+  incarnation: number
   readonly retired: number[]
   /** The number expected next. */
   next: number
@@ -39,7 +39,7 @@ interface Sender {
 }
 
 /**
- * Turns the envelopes of many senders, as a broker delivers them, into bodies. They come in order, none
+ * Turns the envelopes of many senders, as a broker delivers them, into payloads. They come in order, none
  * twice, and `onDown` comes before whatever follows a loss. It is pure: the time is an argument.
  */
 export class NatsInbox {
@@ -66,21 +66,28 @@ export class NatsInbox {
     }
   }
 
-  #meet({ from, life }: Envelope): Sender {
+  #meet({ from, incarnation }: Envelope): Sender {
     if (!isNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
     // The stream may have begun before we heard it. Nothing that we have seen is lost, so nobody gets a
     // report.
-    const sender: Sender = { life, retired: [], next: 0, interrupted: false, partial: null, heardMs: 0 }
+    const sender: Sender = {
+      incarnation,
+      retired: [],
+      next: 0,
+      interrupted: false,
+      partial: null,
+      heardMs: 0,
+    }
     this.#senders.set(from, sender)
     this.#events.onUp(from)
     return sender
   }
 
   #onFirst(sender: Sender, envelope: Envelope): void {
-    const { from, life, id } = envelope
-    // it is late: a newer life has been heard
-    if (life !== sender.life && sender.retired.includes(life)) return
-    if (life === sender.life && id < sender.next) return // it is late, or a second copy
+    const { from, incarnation, id } = envelope
+    // it is late: a newer incarnation has been heard
+    if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
+    if (incarnation === sender.incarnation && id < sender.next) return // it is late, or a second copy
     if (envelope.bye) {
       this.#forget(from, sender)
       this.#events.onDown(from, 'it has left', true)
@@ -92,15 +99,15 @@ export class NatsInbox {
     else this.#start(sender, envelope)
   }
 
-  /** Reports once that something is missing before this message, and follows the sender into a new life. */
-  #noteLoss(sender: Sender, { from, life, id }: Envelope): void {
-    const restarted = life !== sender.life
+  /** Reports once that something is missing before this message, and follows the sender into a new incarnation. */
+  #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
+    const restarted = incarnation !== sender.incarnation
     const lost = restarted || id !== sender.next || sender.partial !== null
     if (sender.partial !== null) this.#dropPartial(sender)
     if (restarted) {
-      sender.retired.push(sender.life)
+      sender.retired.push(sender.incarnation)
       if (sender.retired.length > RETIRED_MAX) sender.retired.shift()
-      sender.life = life
+      sender.incarnation = incarnation
     }
     if (sender.interrupted) this.#events.onUp(from)
     else if (lost) this.#events.onDown(from, restarted ? 'it began anew' : 'messages were lost', false)
@@ -112,9 +119,14 @@ export class NatsInbox {
     this.#add(sender, sender.partial, from, fragment)
   }
 
-  #onFollower(sender: Sender, { from, life, id, index, count, fragment }: Envelope): void {
+  #onFollower(sender: Sender, { from, incarnation, id, index, count, fragment }: Envelope): void {
     const partial = sender.partial
-    if (partial === null || life !== sender.life || id !== partial.id || index !== partial.fragments.length)
+    if (
+      partial === null ||
+      incarnation !== sender.incarnation ||
+      id !== partial.id ||
+      index !== partial.fragments.length
+    )
       return
     if (!this.#add(sender, partial, from, fragment) || index + 1 < count) return
     this.#dropPartial(sender)
@@ -131,20 +143,20 @@ export class NatsInbox {
     return false
   }
 
-  #deliver(from: string, body: Uint8Array): void {
+  #deliver(from: string, payload: Uint8Array): void {
     try {
-      this.#events.onBody(from, body)
+      this.#events.onPayload(from, payload)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.refuse(from, error.message)
     }
   }
 
-  /** Interrupts the stream of a sender whose body was refused. */
+  /** Interrupts the stream of a sender whose payload was refused. */
   refuse(from: string, reason: string): void {
     this.#events.onProtocolError(`${from}: ${reason}`)
     const sender = this.#senders.get(from)
-    if (sender !== undefined) this.#loseMessage(from, sender, 'it sent a malformed body')
+    if (sender !== undefined) this.#loseMessage(from, sender, 'it sent a malformed payload')
   }
 
   /** Gives up the message that is being joined. The next one comes after a break. */
@@ -185,11 +197,11 @@ export class NatsInbox {
 }
 
 function join(partial: Partial): Uint8Array {
-  const body = new Uint8Array(partial.bytes)
+  const payload = new Uint8Array(partial.bytes)
   let at = 0
   for (const fragment of partial.fragments) {
-    body.set(fragment, at)
+    payload.set(fragment, at)
     at += fragment.length
   }
-  return body
+  return payload
 }

@@ -4,12 +4,12 @@ import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportGroups, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { IterationFlusher } from './iteration-flusher.ts'
 import { connectNats } from './nats-connect.ts'
 import { encodeBye, encodeMessage } from './nats-envelope.ts'
 import { NatsGroups } from './nats-groups.ts'
 import { NatsInbox } from './nats-inbox.ts'
 import { withoutSecrets } from './nats-url.ts'
-import { TurnFlusher } from './turn-flusher.ts'
 
 interface NatsOptions {
   /**
@@ -35,7 +35,7 @@ const CLOSE_GRACE_MS = 500
  */
 const CONFIRM_BYTES = 256 * 1024
 const SWEEP_MS = 10_000
-/** A stream that was not used for this long is forgotten. Its next message starts a new life. */
+/** A stream that was not used for this long is forgotten. Its next message starts a new incarnation. */
 const IDLE_MS = 10 * 60_000
 /** Foreign messages on our subject cost at most one log line in this time. */
 const ERROR_REPORT_MS = 1000
@@ -45,12 +45,12 @@ const DEFAULT_PAYLOAD_BYTES = 1024 * 1024
 interface Stream {
   readonly peer: string
   readonly subject: string
-  readonly life: number
+  readonly incarnation: number
   nextId: number
   usedMs: number
 }
 
-const drawLife = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
+const drawIncarnation = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
 /**
  * Throws outside the client library, which swallows what its callbacks throw. A violation must stop the
  * process.
@@ -73,11 +73,11 @@ class NatsTransport implements Transport {
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
   readonly #groups: NatsGroups
-  readonly #flusher = new TurnFlusher()
+  readonly #flusher = new IterationFlusher()
   readonly #sweeper: NodeJS.Timeout
   readonly #streams = new Map<string, Stream>()
-  readonly #streamsByLife = new Map<number, Stream>()
-  #queue: { readonly stream: Stream; readonly body: Uint8Array }[] = []
+  readonly #streamsByIncarnation = new Map<number, Stream>()
+  #queue: { readonly stream: Stream; readonly payload: Uint8Array }[] = []
   #queueBytes = 0
   #unconfirmedBytes = 0
   #confirming = false
@@ -97,7 +97,7 @@ class NatsTransport implements Transport {
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits }
     const { events } = options
     this.#inbox = new NatsInbox(this.#limits.frameBytesMax, {
-      onBody: (from, body) => events.onBody(from, body, ANYBODY),
+      onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
       onUp: (from) => events.onUp?.(from),
       onDown: (from, reason, left) => {
         if (left) this.#endStream(from)
@@ -108,7 +108,7 @@ class NatsTransport implements Transport {
     this.#groups = new NatsGroups({
       ...{ connection, self: options.self, cluster: options.cluster },
       frameBytesMax: this.#limits.frameBytesMax,
-      onBody: (from, body) => events.onBody(from, body, ANYBODY),
+      onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
       onProtocolError: (reason) => this.#onProtocolError(reason),
     })
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
@@ -128,13 +128,13 @@ class NatsTransport implements Transport {
 
   readonly groups: TransportGroups = {
     join: (group) => this.#groups.join(group, (run) => this.#guard(run)),
-    send: (group, body) => {
+    send: (group, payload) => {
       const waiting = this.waitingBytes()
       const fits =
-        body.length <= this.#limits.frameBytesMax &&
-        (waiting === 0 || waiting + body.length <= this.#limits.queueBytesMax)
+        payload.length <= this.#limits.frameBytesMax &&
+        (waiting === 0 || waiting + payload.length <= this.#limits.queueBytesMax)
       if (!fits || this.#closed || !this.#connected || this.#connection.isClosed()) return false
-      this.#unconfirmedBytes += this.#groups.publish(group, body, this.#payloadBytesMax)
+      this.#unconfirmedBytes += this.#groups.publish(group, payload, this.#payloadBytesMax)
       this.#confirm()
       return true
     },
@@ -158,12 +158,12 @@ class NatsTransport implements Transport {
   }
 
   /**
-   * Handles the broker's report that a peer has no subscription. What was sent in that life of the stream is
+   * Handles the broker's report that a peer has no subscription. What was sent in that incarnation of the stream is
    * lost.
    */
   #onNobodyListens(message: Msg): void {
-    const stream = this.#streamsByLife.get(Number(message.subject.split('.').at(-1)))
-    // An earlier life was reported already.
+    const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
+    // An earlier incarnation was reported already.
     if (stream === undefined || message.headers?.code !== 503) return
     this.#endStream(stream.peer)
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
@@ -174,37 +174,43 @@ class NatsTransport implements Transport {
     return this.#queueBytes + this.#unconfirmedBytes
   }
 
-  send(to: string, body: Uint8Array): boolean {
-    if (this.#closed || body.length > this.#limits.frameBytesMax) return false
+  send(to: string, payload: Uint8Array): boolean {
+    if (this.#closed || payload.length > this.#limits.frameBytesMax) return false
     const stream = this.#streams.get(to) ?? this.#startStream(to)
     if (stream === null) return false
     const waiting = this.waitingBytes()
-    if (waiting > 0 && waiting + body.length > this.#limits.queueBytesMax) {
+    if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
       this.#endStream(to)
       this.#reportDown(to, `the broker reads too slowly: more than ${this.#limits.queueBytesMax} bytes wait`)
       return false
     }
     if (this.#queue.length === 0) this.#flusher.add({ flush: () => this.#publishQueue() })
-    this.#queue.push({ stream, body })
-    this.#queueBytes += body.length
+    this.#queue.push({ stream, payload })
+    this.#queueBytes += payload.length
     return true
   }
 
   #startStream(peer: string): Stream | null {
     if (!isNodeId(peer)) return null
     const subject = `catenary.${this.#options.cluster}.node.${peer}`
-    const stream: Stream = { peer, subject, life: drawLife(), nextId: 0, usedMs: performance.now() }
+    const stream: Stream = {
+      peer,
+      subject,
+      incarnation: drawIncarnation(),
+      nextId: 0,
+      usedMs: performance.now(),
+    }
     this.#streams.set(peer, stream)
-    this.#streamsByLife.set(stream.life, stream)
+    this.#streamsByIncarnation.set(stream.incarnation, stream)
     return stream
   }
 
-  /** Loses what is queued for the peer. The next `send` starts a new life. */
+  /** Loses what is queued for the peer. The next `send` starts a new incarnation. */
   #endStream(peer: string): void {
     const stream = this.#streams.get(peer)
     if (stream === undefined) return
     this.#streams.delete(peer)
-    this.#streamsByLife.delete(stream.life)
+    this.#streamsByIncarnation.delete(stream.incarnation)
   }
 
   flush(): void {
@@ -218,10 +224,10 @@ class NatsTransport implements Transport {
     if (this.#closed) return
     const usable = this.#connected && !this.#connection.isClosed()
     const nowMs = performance.now()
-    for (const { stream, body } of queue) {
-      if (this.#streams.get(stream.peer) !== stream) continue // its life ended meanwhile
+    for (const { stream, payload } of queue) {
+      if (this.#streams.get(stream.peer) !== stream) continue // its incarnation ended meanwhile
       stream.usedMs = nowMs
-      if (usable) this.#publish(stream, body)
+      if (usable) this.#publish(stream, payload)
       else {
         this.#endStream(stream.peer)
         this.#unreachable.add(stream.peer)
@@ -230,11 +236,11 @@ class NatsTransport implements Transport {
     this.#confirm()
   }
 
-  #publish(stream: Stream, body: Uint8Array): void {
+  #publish(stream: Stream, payload: Uint8Array): void {
     const { cluster, self } = this.#options
-    const reply = `catenary.${cluster}.gone.${self}.${stream.life}`
-    const head = { from: self, life: stream.life, id: stream.nextId++ }
-    for (const envelope of encodeMessage(head, body, this.#payloadBytesMax)) {
+    const reply = `catenary.${cluster}.gone.${self}.${stream.incarnation}`
+    const head = { from: self, incarnation: stream.incarnation, id: stream.nextId++ }
+    for (const envelope of encodeMessage(head, payload, this.#payloadBytesMax)) {
       this.#unconfirmedBytes += envelope.length
       this.#connection.publish(stream.subject, envelope, { reply })
     }
@@ -273,7 +279,7 @@ class NatsTransport implements Transport {
     this.#unconfirmedBytes = 0
     const peers = new Set([...this.#streams.keys(), ...this.#inbox.interrupt()])
     this.#streams.clear()
-    this.#streamsByLife.clear()
+    this.#streamsByIncarnation.clear()
     for (const peer of [...peers].sort())
       this.#options.events.onDown(peer, 'the connection to the broker broke')
   }
@@ -322,8 +328,8 @@ class NatsTransport implements Transport {
   }
 
   async #sayBye(): Promise<void> {
-    for (const { subject, life, nextId } of this.#streams.values()) {
-      this.#connection.publish(subject, encodeBye({ from: this.self, life, id: nextId }))
+    for (const { subject, incarnation, nextId } of this.#streams.values()) {
+      this.#connection.publish(subject, encodeBye({ from: this.self, incarnation, id: nextId }))
     }
     let timer: NodeJS.Timeout | undefined
     const grace = new Promise<void>((resolve) => {

@@ -1,4 +1,4 @@
-/** Listens with or without TLS, for all doors but http. */
+/** Listens with or without TLS, for all listeners but http. */
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'

@@ -13,15 +13,15 @@ import {
 } from '../protocol/frame.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
-import { tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
-import type { TurnFlusher } from './turn-flusher.ts'
+import type { IterationFlusher } from './iteration-flusher.ts'
+import { tlsDriverIn, tlsFailureText } from './tls-mistakes.ts'
 
 /**
- * Bodies up to this size are copied into one buffer, which is cheaper than one more element of a vectored
+ * Payloads up to this size are copied into one buffer, which is cheaper than one more element of a vectored
  * write.
  */
 const COPY_BYTES_MAX = 32 * 1024
-/** One write has at most this many bytes of copied bodies, so that many small bodies need no huge buffer. */
+/** One write has at most this many bytes of copied payloads, so that many small payloads need no huge buffer. */
 const STAGING_BYTES_MAX = 256 * 1024
 /** The kernel probes an idle socket after this long, in case its other end has vanished. */
 const KEEP_ALIVE_MS = 10_000
@@ -35,12 +35,12 @@ const FRAME_TIMEOUT_MS = 60_000
  * megabytes without a break. That can be tens of thousands of small entries, and a server that catches up
  * would miss its own heartbeats.
  */
-const READ_TURN_BYTES = 128 * 1024
+const READ_ITERATION_BYTES = 128 * 1024
 /**
  * The connection of a server goes on until it has also taken this long. An iteration may last a tenth of a
  * second while clients keep the receiver busy, and replication must not shrink to a few bytes in each.
  */
-const SERVER_TURN_MS = 20
+const SERVER_ITERATION_MS = 20
 
 /**
  * All connections share this buffer. The kernel nearly always takes a write at once, so the next one may
@@ -65,7 +65,7 @@ function keepStaging(bytes: number): void {
 export interface ConnectionEvents {
   /** The hello has come. Until `accept` is called, what follows is taken for a proof. */
   onHello(hello: Hello): void
-  onProof(body: Uint8Array): void
+  onProof(payload: Uint8Array): void
   /** The remote broke the protocol. `onClosed` follows. */
   onProtocolError(reason: string): void
   /**
@@ -75,15 +75,15 @@ export interface ConnectionEvents {
 }
 
 /**
- * One socket that carries frames: first a hello, then a proof if one is asked for, then bodies. Bodies leave
- * in one write per turn. The connection knows no peers and never dials again: its owner does.
+ * One socket that carries frames: first a hello, then a proof if one is asked for, then payloads. Payloads leave
+ * in one write per iteration. The connection knows no peers and never dials again: its owner does.
  */
 export class TcpConnection {
   readonly #socket: Socket
   readonly #limits: TransportLimits
   readonly #events: ConnectionEvents
-  readonly #receiver: Pick<TransportEvents, 'onBody'>
-  readonly #flusher: TurnFlusher
+  readonly #receiver: Pick<TransportEvents, 'onPayload'>
+  readonly #flusher: IterationFlusher
   readonly #splitter = new FrameSplitter(HELLO_BYTES_MAX)
   readonly #helloTimer: NodeJS.Timeout
   readonly #frameTimeoutMs: number
@@ -92,12 +92,12 @@ export class TcpConnection {
   readonly #held: HeldBytes | null
   /** Bytes read since the last pause. */
   #readBytes = 0
-  /** The time that bodies have taken since the last pause. */
+  /** The time that payloads have taken since the last pause. */
   #readMs = 0
   #isOfServer = false
   #isPaused = false
   #greeted = false
-  /** The name of the remote; null until bodies may come. */
+  /** The name of the remote; null until payloads may come. */
   #peer: string | null = null
   #principal = ANYBODY
   #over = false
@@ -111,7 +111,7 @@ export class TcpConnection {
    * connecting included), and must be accepted within the same time after it.
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
-   * @param options.receiver - gets the bodies. It is the user of the transport, with nothing in between.
+   * @param options.receiver - gets the payloads. It is the user of the transport, with nothing in between.
    * @param options.held - counts what this connection holds among others. Default: it is not counted.
    */
   constructor(
@@ -121,9 +121,9 @@ export class TcpConnection {
       helloTimeoutMs: number
       frameTimeoutMs?: number
       held?: HeldBytes
-      flusher: TurnFlusher
+      flusher: IterationFlusher
       events: ConnectionEvents
-      receiver: Pick<TransportEvents, 'onBody'>
+      receiver: Pick<TransportEvents, 'onPayload'>
     },
   ) {
     this.#socket = socket
@@ -158,7 +158,7 @@ export class TcpConnection {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
-  /** Takes what follows for bodies of this sender. */
+  /** Takes what follows for payloads of this sender. */
   accept(peer: string, principal: Principal): void {
     if (this.#over) return
     this.#peer = peer
@@ -168,19 +168,19 @@ export class TcpConnection {
   }
 
   /**
-   * Queues a body for the end of this turn. A full queue closes the connection. @returns false if the body
+   * Queues a payload for the end of this iteration. A full queue closes the connection. @returns false if the payload
    * was dropped.
    */
-  send(body: Uint8Array): boolean {
+  send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== '') return false
-    const waiting = this.waitingBytes // the first body passes whatever its size, or it never could
-    if (waiting > 0 && waiting + body.length > this.#limits.queueBytesMax) {
+    const waiting = this.waitingBytes // the first payload passes whatever its size, or it never could
+    if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
       this.#failLater(`reads too slowly: more than ${this.#limits.queueBytesMax} bytes wait for it`)
       return false
     }
     if (this.#queue.length === 0) this.#flusher.add(this)
-    this.#queue.push(body)
-    this.#queueBytes += body.length + FRAME_HEADER_BYTES
+    this.#queue.push(payload)
+    this.#queueBytes += payload.length + FRAME_HEADER_BYTES
     this.#held?.look(this)
     return this.#failure === ''
   }
@@ -190,7 +190,7 @@ export class TcpConnection {
     return this.#queueBytes + this.#socket.writableLength
   }
 
-  /** Bytes that this process keeps for the remote: an incomplete body, and what the remote has not read. */
+  /** Bytes that this process keeps for the remote: an incomplete payload, and what the remote has not read. */
   get heldBytes(): number {
     return this.#splitter.partialBytes + this.waitingBytes
   }
@@ -207,7 +207,7 @@ export class TcpConnection {
   }
 
   /**
-   * Writes the queue in one vectored write. Small bodies are copied together, large ones stay as they are.
+   * Writes the queue in one vectored write. Small payloads are copied together, large ones stay as they are.
    */
   flush(): void {
     const queue = this.#queue
@@ -222,7 +222,7 @@ export class TcpConnection {
   }
 
   /**
-   * Writes bodies from `start` up to and including the first large one, or until the buffer is full. @returns
+   * Writes payloads from `start` up to and including the first large one, or until the buffer is full. @returns
    * where to go on.
    */
   #writeRun(queue: readonly Uint8Array[], start: number): number {
@@ -230,20 +230,20 @@ export class TcpConnection {
     let end = start
     let large: Uint8Array | null = null
     while (end < queue.length && bytes < STAGING_BYTES_MAX && large === null) {
-      const body = queue[end++] as Uint8Array
+      const payload = queue[end++] as Uint8Array
       bytes += FRAME_HEADER_BYTES
-      if (body.length > COPY_BYTES_MAX) large = body
-      else bytes += body.length
+      if (payload.length > COPY_BYTES_MAX) large = payload
+      else bytes += payload.length
     }
     const staging = stagingOf(bytes)
     let at = 0
     for (let index = start; index < end; index++) {
-      const body = queue[index] as Uint8Array
-      writeFrameHeader(staging, at, body.length)
+      const payload = queue[index] as Uint8Array
+      writeFrameHeader(staging, at, payload.length)
       at += FRAME_HEADER_BYTES
-      if (body === large) break
-      staging.set(body, at)
-      at += body.length
+      if (payload === large) break
+      staging.set(payload, at)
+      at += payload.length
     }
     if (large === null) {
       this.#socket.write(staging)
@@ -288,36 +288,37 @@ export class TcpConnection {
     if (this.#over || this.#failure !== '') return
     const beganMs = performance.now()
     const { partialBytes } = this.#splitter
-    let bodies = 0
+    let payloads = 0
     try {
       this.#splitter.push(chunk)
-      for (let body = this.#splitter.next(); body !== null; body = this.#splitter.next()) {
-        bodies++
-        if (this.#peer !== null) this.#receiver.onBody(this.#peer, body, this.#principal)
-        else if (this.#greeted) this.#events.onProof(body)
-        else this.#onHello(decodeHello(body))
+      for (let payload = this.#splitter.next(); payload !== null; payload = this.#splitter.next()) {
+        payloads++
+        if (this.#peer !== null) this.#receiver.onPayload(this.#peer, payload, this.#principal)
+        else if (this.#greeted) this.#events.onProof(payload)
+        else this.#onHello(decodeHello(payload))
         if (this.#over) return // the handler may have closed this connection
       }
       this.#takeBreak(chunk.length, performance.now() - beganMs)
-      this.#timeFrame(bodies > 0)
+      this.#timeFrame(payloads > 0)
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#greeted ? null : tlsSpeakerIn(chunk)) ?? error.message)
+      this.refuse((this.#greeted ? null : tlsDriverIn(chunk)) ?? error.message)
     }
   }
 
   #takeBreak(bytes: number, tookMs: number): void {
     this.#readBytes += bytes
     this.#readMs += tookMs
-    if (this.#readBytes < READ_TURN_BYTES || (this.#isOfServer && this.#readMs < SERVER_TURN_MS)) return
+    if (this.#readBytes < READ_ITERATION_BYTES || (this.#isOfServer && this.#readMs < SERVER_ITERATION_MS))
+      return
     this.#readBytes = 0
     this.#readMs = 0
     this.#socket.pause()
     setImmediate(() => this.#isPaused || this.#socket.resume())
   }
 
-  /** Stops or resumes reading. Bodies that have arrived are still delivered. */
+  /** Stops or resumes reading. Payloads that have arrived are still delivered. */
   setPaused(isPaused: boolean): void {
     if (this.#over) return
     this.#isPaused = isPaused

@@ -7,11 +7,11 @@ import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import { backoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
 import { DiallerProof } from './dialler-proof.ts'
+import { IterationFlusher } from './iteration-flusher.ts'
 import { type Credentials, Prover } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import { isTlsRefusal, tlsFailureText, tlsSpeakerIn } from './tls-mistakes.ts'
+import { isTlsRefusal, tlsDriverIn, tlsFailureText } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
-import { TurnFlusher } from './turn-flusher.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
 export interface TcpOptions {
@@ -38,7 +38,7 @@ interface Dialler extends TcpOptions {
   /** Whether this node can be dialled, too. */
   readonly listens: boolean
   readonly limits: TransportLimits
-  readonly flusher: TurnFlusher
+  readonly flusher: IterationFlusher
   /** Null: nothing is proved. */
   readonly prover: Prover | null
 }
@@ -46,7 +46,7 @@ interface Dialler extends TcpOptions {
 const CONNECT_TIMEOUT_MS = 2000
 /** When a connection that lived this long ends, the backoff starts again from the beginning. */
 const STABLE_MS = 1000
-/** `close` lets queued bodies leave for this long. */
+/** `close` lets queued payloads leave for this long. */
 export const CLOSE_GRACE_MS = 500
 
 /**
@@ -66,14 +66,14 @@ export class TcpDialTransport implements Transport {
     this.dialler = {
       ...options,
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
-      flusher: new TurnFlusher(),
+      flusher: new IterationFlusher(),
       prover: options.credentials === undefined ? null : new Prover(options.credentials),
     }
   }
 
-  send(to: string, body: Uint8Array): boolean {
-    if (body.length > this.dialler.limits.frameBytesMax) return false
-    return this.links.get(to)?.send(body) ?? false
+  send(to: string, payload: Uint8Array): boolean {
+    if (payload.length > this.dialler.limits.frameBytesMax) return false
+    return this.links.get(to)?.send(payload) ?? false
   }
 
   waitingBytes(to: string): number {
@@ -109,7 +109,7 @@ export class TcpDialTransport implements Transport {
     const links = [...this.links.values()]
     this.links.clear()
     await Promise.all(links.map((link) => link.close(CLOSE_GRACE_MS)))
-    this.dialler.flusher.flush() // everything has been written: this only cancels the end of the turn
+    this.dialler.flusher.flush() // everything has been written: this only cancels the end of the iteration
   }
 }
 
@@ -126,7 +126,7 @@ const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === 
  * @example
  * const transport = openTcpDial({ self: 'client-7f3a', cluster: 'main', events })
  * transport.setAddress('n1', { host: '127.0.0.1', port: 7001 })
- * transport.send('n1', body)
+ * transport.send('n1', payload)
  */
 export function openTcpDial(options: TcpOptions): Transport {
   return new TcpDialTransport({ ...options, listens: false })
@@ -136,9 +136,9 @@ export function openTcpDial(options: TcpOptions): Transport {
 const isAlias = (peer: string) => peer.startsWith('@')
 
 /**
- * The dialled connection to one peer. It dials when there is a body to send, and holds bodies until the
+ * The dialled connection to one peer. It dials when there is a payload to send, and holds payloads until the
  * peer's hello has come. When the dial fails or the connection breaks, all of them are lost, with one
- * `onDown`. So no body from before a break ever follows it.
+ * `onDown`. So no payload from before a break ever follows it.
  */
 class TcpLink {
   readonly address: Address
@@ -172,15 +172,15 @@ class TcpLink {
     return this.#up && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
   }
 
-  send(body: Uint8Array): boolean {
-    if (this.#up && this.#connection !== null) return this.#connection.send(body)
+  send(payload: Uint8Array): boolean {
+    if (this.#up && this.#connection !== null) return this.#connection.send(payload)
     const { queueBytesMax } = this.#dialler.limits
-    if (this.#waitingBytes > 0 && this.#waitingBytes + body.length > queueBytesMax) {
+    if (this.#waitingBytes > 0 && this.#waitingBytes + payload.length > queueBytesMax) {
       this.#fail(`more than ${queueBytesMax} bytes wait for a connection`)
       return false
     }
-    this.#waiting.push(body)
-    this.#waitingBytes += body.length
+    this.#waiting.push(payload)
+    this.#waitingBytes += payload.length
     this.#dialSoon()
     return true
   }
@@ -211,7 +211,7 @@ class TcpLink {
       if (isTlsRefusal(error)) events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`)
     })
     socket.once('data', (chunk: Uint8Array) => {
-      const mistake = tlsSpeakerIn(chunk)
+      const mistake = tlsDriverIn(chunk)
       if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`)
     })
     const connection = new TcpConnection(socket, {
@@ -221,7 +221,7 @@ class TcpLink {
       receiver: events,
       events: {
         onHello: (hello) => this.#onHello(connection, own, hello),
-        onProof: (body) => this.#proof?.onFrame(body),
+        onProof: (payload) => this.#proof?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (reason) => this.#fail(`${remote}: ${reason}`),
       },
@@ -263,7 +263,7 @@ class TcpLink {
     const waiting = this.#waiting
     this.#waiting = []
     this.#waitingBytes = 0
-    for (const body of waiting) connection.send(body)
+    for (const payload of waiting) connection.send(payload)
     this.#dialler.events.onUp?.(this.#peer)
   }
 

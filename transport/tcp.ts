@@ -35,7 +35,7 @@ export interface TcpListenOptions extends TcpOptions {
    */
   readonly strangersMax?: number
   /**
-   * Memory that all accepted connections may hold together, for incomplete and for unread bodies. Above it,
+   * Memory that all accepted connections may hold together, for incomplete and for unread payloads. Above it,
    * the connection that holds most is cut off. Default: 256 MiB.
    */
   readonly heldBytesMax?: number
@@ -113,13 +113,13 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     return { host: address.address, port: address.port }
   }
 
-  override send(to: string, body: Uint8Array): boolean {
-    if (this.links.has(to)) return super.send(to, body)
-    if (body.length > this.dialler.limits.frameBytesMax) return false
+  override send(to: string, payload: Uint8Array): boolean {
+    if (this.links.has(to)) return super.send(to, payload)
+    if (payload.length > this.dialler.limits.frameBytesMax) return false
     const inbound = this.#inbound.get(to)
     // A peer that listens hears us only on connections that we dial: two ways to one peer could overtake each
     // other.
-    return inbound !== undefined && !inbound.listens && inbound.connection.send(body)
+    return inbound !== undefined && !inbound.listens && inbound.connection.send(payload)
   }
 
   override waitingBytes(to: string): number {

@@ -1,7 +1,7 @@
 import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains } from '../../coordinator/manager/recovery.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { testimonyOf } from '../../server/testimony.ts'
+import { serverReportOf } from '../../server/report.ts'
 import { hearServers } from '../recover/from-servers.ts'
 import type { StoreArguments } from '../store.ts'
 import type { BackedUp } from './take-backup.ts'
@@ -18,7 +18,7 @@ export async function clusterOfServers(
       `no data server has told of its cluster: ${asked.map(({ address, error }) => `${address}: ${error}`).join('; ')}`,
     )
   const names = chainIds(options.chainCount)
-  const { configurations } = recoverChains(names, heard.map(testimonyOf))
+  const { configurations } = recoverChains(names, heard.map(serverReportOf))
   return {
     options,
     chains: names

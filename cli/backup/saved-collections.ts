@@ -1,12 +1,12 @@
 import type { StoredItem } from '../../chain/clean-store.ts'
 import {
   type CollectionType,
-  GRAVES,
   type Part,
   partIn,
   partsIn,
   RESERVED,
   rootOf,
+  TOMBSTONES,
 } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { MemberBatch } from '../records/member-batch.ts'
@@ -19,7 +19,7 @@ const isMember = (part: Part): part is MemberPart => part.type !== null
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Makes records of the items of one chain. They come in the order of their keys: the graves of dead
+ * Makes records of the items of one chain. They come in the order of their keys: the tombstones of dead
  * collections before all members, and the members of each collection side by side.
  */
 export class SavedCollections {
@@ -36,7 +36,7 @@ export class SavedCollections {
     const part = partIn(key)
     if (part !== null)
       return isMember(part) && !this.#dead.has(part.siblings) ? this.#takeMember(part, item.value) : []
-    if (key.startsWith(GRAVES)) {
+    if (key.startsWith(TOMBSTONES)) {
       this.#dead.add(partsIn(key))
       return []
     }

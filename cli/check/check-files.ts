@@ -6,7 +6,7 @@ import { type History, HistoryError } from '../../sim/checker/formats/history.ts
 import type { NilRead } from '../../sim/checker/formats/jepsen.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { ModelName } from '../../sim/checker/operations.ts'
-import type { Judgement, Verdict } from '../../sim/checker/verdict.ts'
+import type { Conclusion, Verdict } from '../../sim/checker/verdict.ts'
 import { renderPage } from '../../sim/verdict-page/render.ts'
 import { note, say, sayJson } from '../output.ts'
 import { SearchProgress } from './search-progress.ts'
@@ -23,7 +23,7 @@ interface CheckFilesOptions {
   readonly json: boolean
 }
 
-const STATUS: Readonly<Record<Judgement | 'unreadable', number>> = {
+const STATUS: Readonly<Record<Conclusion | 'unreadable', number>> = {
   linearizable: 0,
   'not-linearizable': 1,
   unreadable: 2,
@@ -39,7 +39,7 @@ export async function checkFiles(files: readonly string[], options: CheckFilesOp
   return WORST_FIRST.find((status) => statuses.has(status)) ?? 0
 }
 
-async function checkFile(file: string, options: CheckFilesOptions): Promise<Judgement | 'unreadable'> {
+async function checkFile(file: string, options: CheckFilesOptions): Promise<Conclusion | 'unreadable'> {
   const name = file === '-' ? 'standard input' : file
   let history: History
   try {
@@ -60,7 +60,7 @@ async function checkFile(file: string, options: CheckFilesOptions): Promise<Judg
   if (options.json) sayJson(jsonOf(name, verdict, history.nilReads, seconds))
   else for (const line of verdictLines(name, verdict, history.nilReads, seconds)) say(line)
   if (options.html !== null) await writePage(options.html, name, verdict, history)
-  return verdict.judgement
+  return verdict.conclusion
 }
 
 function judge(history: History, options: CheckFilesOptions): Verdict {
@@ -90,13 +90,13 @@ async function writePage(path: string, name: string, verdict: Verdict, history: 
 }
 
 /**
- * Refuses another model than the file's. Only a history of single keys may also be judged as transactions.
+ * Refuses another model than the file's. Only a history of single keys may also be checked as transactions.
  */
 function refuseOtherModel(written: ModelName, asked: ModelName | null): void {
   if (asked === null || asked === written) return
   const hasKeys = (model: ModelName) => model === 'key-value' || model === 'transactions'
   if (hasKeys(asked) && hasKeys(written)) return
-  throw new Error(`its operations are those of the model ${written}, which cannot be judged as ${asked}`)
+  throw new Error(`its operations are those of the model ${written}, which cannot be checked as ${asked}`)
 }
 
 function whyUnreadable(error: unknown): string {

@@ -2,7 +2,7 @@ import { labelOf } from '../../sim/checker/explain/labels.ts'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import type { History } from '../../sim/checker/formats/history.ts'
 import type { ModelName, Operation } from '../../sim/checker/operations.ts'
-import { NOT_JUDGED, type PartVerdict, type Verdict } from '../../sim/checker/verdict.ts'
+import { NOT_CHECKED, type PartVerdict, type Verdict } from '../../sim/checker/verdict.ts'
 
 /** Number of parts that are shown in full. */
 const PARTS_MAX = 5
@@ -10,7 +10,7 @@ const PARTS_MAX = 5
 const OPERATIONS_MAX = 40
 const STATE_CHARS_MAX = 300
 
-const JUDGEMENTS = {
+const CONCLUSIONS = {
   linearizable: 'linearizable',
   'not-linearizable': 'NOT linearizable',
   unknown: 'unknown',
@@ -23,21 +23,21 @@ export function verdictLines(
   nilReads: History['nilReads'],
   seconds: number,
 ): readonly string[] {
-  const { judgement, model, operations, parts } = verdict
+  const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${counted(operations, 'operation')} in ${counted(parts.length, 'part')}, ${seconds.toFixed(2)} s`
-  const notJudged = parts.filter(({ reason }) => reason === NOT_JUDGED).length
-  const troubled = parts.filter((part) => part.judgement !== 'linearizable' && part.reason !== NOT_JUDGED)
+  const notChecked = parts.filter(({ reason }) => reason === NOT_CHECKED).length
+  const troubled = parts.filter((part) => part.conclusion !== 'linearizable' && part.reason !== NOT_CHECKED)
   const wrongFirst = [...troubled].sort((a, b) => rank(a) - rank(b))
-  const lines = [`${name}: ${JUDGEMENTS[judgement]} (${size})`]
+  const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
   if (nilReads !== null) lines.push(`  ${nilWords(nilReads)}`)
   for (const part of wrongFirst.slice(0, PARTS_MAX))
     lines.push(
       '',
-      cutLongWords(`  ${shownName(part, model)}: ${part.reason ?? JUDGEMENTS[part.judgement]}`),
+      cutLongWords(`  ${shownName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
       ...partLines(part),
     )
   if (troubled.length > PARTS_MAX) lines.push('', `  and ${troubled.length - PARTS_MAX} more like these`)
-  if (notJudged > 0) lines.push('', `  ${counted(notJudged, 'other part')}: ${NOT_JUDGED}`)
+  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${NOT_CHECKED}`)
   return lines
 }
 
@@ -49,7 +49,7 @@ export function jsonOf(
 ): Record<string, unknown> {
   return {
     file,
-    judgement: verdict.judgement,
+    conclusion: verdict.conclusion,
     model: verdict.model,
     operations: verdict.operations,
     seconds: Math.round(seconds * 1000) / 1000,
@@ -64,7 +64,7 @@ function nilWords({ count, taken }: NonNullable<History['nilReads']>): string {
   return `${counted(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 
-const rank = ({ judgement }: PartVerdict) => (judgement === 'not-linearizable' ? 0 : 1)
+const rank = ({ conclusion }: PartVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
 
 function partLines(part: PartVerdict): readonly string[] {
   const lines = []

@@ -19,7 +19,7 @@ export const serverCommand = command({
     'http-port': numberOr(8001, 'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one'),
     'redis-port': number('Port for clients of Redis Cluster; 0 takes a free one. Default: no such port'),
     'redis-replica-port': number(
-      'Second port of the Redis door, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
+      'Second port of the Redis listener, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
     ),
     'redis-proxy': flag(
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',

@@ -20,10 +20,10 @@ export async function grow(
 ): Promise<GrowthReport[]> {
   const operator = new LocalOperator(cluster)
   const reports: GrowthReport[] = []
-  const period = async (what: string, deed: () => Promise<void> = () => sleep(CALM_MS)) => {
+  const period = async (what: string, fault: () => Promise<void> = () => sleep(CALM_MS)) => {
     const begunMs = performance.now()
     load.cut()
-    await deed()
+    await fault()
     reports.push({ what, tookMs: performance.now() - begunMs, cost: load.cut() })
   }
   try {

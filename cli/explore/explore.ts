@@ -23,11 +23,12 @@ export function exploreChain(
   limits: ExploreLimits,
   broken: BrokenRule | null,
 ): Promise<void> {
-  const { members, writes, reads, crashes, joins, turns, lapses, restarts, hasty, holds, snapshots } = scope
+  const { members, writes, reads, crashes, joins, turns, partitions, restarts, hasty, holds, snapshots } =
+    scope
   const parts = [
     `a chain of ${members}`,
     ...counted({ write: writes, read: reads, crash: crashes, join: joins, turn: turns }),
-    ...counted({ lapse: lapses, restart: restarts, 'early retry': hasty }),
+    ...counted({ partition: partitions, restart: restarts, 'early retry': hasty }),
     ...(snapshots ? ['snapshots'] : []),
     boundOf(holds),
   ]

@@ -24,13 +24,13 @@ export async function lookAtAll(
   const tls = tlsOf(args)
   const addresses = await coordinatorAddresses(args, tls)
   const coordinators = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
-  const doors = new Map([
+  const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${addressText(address)}`, address] as const),
-    ...servers.flatMap((server) => httpDoorOf(server)),
+    ...servers.flatMap((server) => httpListenerOf(server)),
   ])
   const certificates = new Map<string, number>()
-  for (const [process, door] of tls === null ? [] : doors) {
-    const days = await certificateDays(door, tls)
+  for (const [process, listener] of tls === null ? [] : listeners) {
+    const days = await certificateDays(listener, tls)
     if (days !== null) certificates.set(process, days)
   }
   const hasLeader = coordinators.some(({ serves }) => serves)
@@ -56,7 +56,7 @@ async function lookAtCoordinator(address: Address, tls: TlsSource | null): Promi
   }
 }
 
-function httpDoorOf(asked: ServerStatus): [string, Address][] {
+function httpListenerOf(asked: ServerStatus): [string, Address][] {
   const { address, httpPort } = reportOf(asked)
   return address && httpPort ? [[asked.server, { host: address.host, port: httpPort }]] : []
 }

@@ -1,6 +1,6 @@
-/** The http door of a gateway: its health and its metrics. */
+/** The http listener of a gateway: its health and its metrics. */
 import type { Address } from '../../protocol/transport.ts'
-import { type HttpDoor, openHttpDoor } from '../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
 import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
 import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 
@@ -17,8 +17,8 @@ export const gatewayMetrics = (look: () => NatsGatewayStatus) => new MetricPage(
 export function openGatewayHttp(
   gateway: Pick<NatsGateway, 'status' | 'subjects'>,
   listen: Address,
-): Promise<HttpDoor> {
-  return openHttpDoor({
+): Promise<HttpListener> {
+  return openHttpListener({
     ...listen,
     status: () => ({ subjects: gateway.subjects, ...gateway.status() }),
     unhealthy: () => null, // a bug ends the process

@@ -86,7 +86,7 @@ export class Importer {
     this.#next = line
   }
 
-  /** Takes a record as soon as there is room for it. It is sent at the end of this turn at the latest. */
+  /** Takes a record as soon as there is room for it. It is sent at the end of this iteration at the latest. */
   async put(line: number, record: ImportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')

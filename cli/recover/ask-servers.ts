@@ -74,7 +74,7 @@ function open(args: StoreArguments, asked: ReadonlyMap<string, Pending>): Promis
     ...(user !== undefined && password !== undefined && { credentials: { user, password } }),
     ...(tls && transport === 'tcp' && { tls }),
     events: {
-      onBody: (from, body) => {
+      onPayload: (from, body) => {
         const one = asked.get(from)
         for (const message of one === undefined ? [] : decodeServerBatch(body)) {
           if (one !== undefined && message.type === 'status-reply')

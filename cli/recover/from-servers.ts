@@ -5,7 +5,7 @@ import { recoverChains, withKnownChains } from '../../coordinator/manager/recove
 import type { Kept } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../server/data-server.ts'
-import { testimonyOf } from '../../server/testimony.ts'
+import { serverReportOf } from '../../server/report.ts'
 import { toDuration } from '../arguments.ts'
 import { note } from '../output.ts'
 import type { StoreArguments } from '../store.ts'
@@ -56,10 +56,10 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
 
 /** @throws acknowledged writes might be lost, and `force` is not set. The message says what to do. */
 export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: boolean): Kept {
-  const options = withKnownChains(optionsOf(statuses, kept, asked), statuses.map(testimonyOf))
+  const options = withKnownChains(optionsOf(statuses, kept, asked), statuses.map(serverReportOf))
   const found = recoverChains(
     chainIds(options.chainCount),
-    statuses.map(testimonyOf),
+    statuses.map(serverReportOf),
     kept?.configurations ?? [],
   )
   // A chain that neither coordinators nor servers know has not been created yet.

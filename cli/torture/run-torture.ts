@@ -2,7 +2,7 @@
 
 import { clearLine, cursorTo } from 'node:readline'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
-import { doubtfulIn } from '../../sim/torture/judge.ts'
+import { doubtfulIn } from '../../sim/torture/checker.ts'
 import {
   type TortureOptions,
   TortureRefusal,
@@ -38,16 +38,16 @@ export async function runTorture(options: TortureOptions): Promise<number> {
   }
 }
 
-function report({ figures, judged, problems, out }: TortureResult, { command }: TortureOptions): number {
-  console.log(`${faultTable(figures)}\n\n${verdictTable(judged)}`)
+function report({ figures, checked, problems, out }: TortureResult, { command }: TortureOptions): number {
+  console.log(`${faultTable(figures)}\n\n${verdictTable(checked)}`)
   for (const problem of problems) console.log(`\nPROBLEM: ${problem}`)
   if (out !== null) {
-    console.log(`\nHistory and logs: ${out}\nJudge it again:   catenary check ${out}/history.ndjson`)
-    for (const [i, { judgement, name }] of doubtfulIn(judged).entries())
-      console.log(`${judgement}: ${cutLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
+    console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
+    for (const [i, { conclusion, name }] of doubtfulIn(checked).entries())
+      console.log(`${conclusion}: ${cutLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
   }
-  const isWrong = judged.judgement === 'not-linearizable' || problems.length > 0
-  const status = isWrong ? 1 : judged.judgement === 'unknown' ? UNKNOWN : 0
+  const isWrong = checked.conclusion === 'not-linearizable' || problems.length > 0
+  const status = isWrong ? 1 : checked.conclusion === 'unknown' ? UNKNOWN : 0
   const words = ['linearizable, and back to full strength', 'WRONG', '', 'the checker could not tell'][status]
   console.log(`\nVerdict: ${words}. Once more: ${command}`)
   return status
@@ -65,11 +65,11 @@ function faultTable(figures: TortureResult['figures']): string {
   stalled: the longest time in which not one read (write) of any client was answered.`
 }
 
-function verdictTable({ judgement, operations, parts }: TortureResult['judged']): string {
-  const count = (wanted: typeof judgement) => parts.filter((part) => part.judgement === wanted).length
+function verdictTable({ conclusion, operations, parts }: TortureResult['checked']): string {
+  const count = (wanted: typeof conclusion) => parts.filter((part) => part.conclusion === wanted).length
   return table(
     ['groups of keys', 'operations', 'not linearizable', 'unknown', 'verdict'],
-    [[parts.length, operations, count('not-linearizable'), count('unknown'), judgement]],
+    [[parts.length, operations, count('not-linearizable'), count('unknown'), conclusion]],
   )
 }
 

@@ -15,7 +15,7 @@ import {
  */
 export class ChainSession<Request> {
   /**
-   * The first write opens a session, and the first one after a session has lapsed opens another. Null: none
+   * The first write opens a session, and the first one after a session has expired opens another. Null: none
    * is open.
    */
   id: SessionId | null = null
@@ -74,7 +74,7 @@ export class ChainSession<Request> {
 
   /** Notes that this number will not be tried again, because it was answered or given up. */
   retire(session: SessionId, requestNumber: RequestNumber): void {
-    if (session !== this.id) return // that session has lapsed
+    if (session !== this.id) return // that session has expired
     if (requestNumber === this.#answeredBelow) this.#answeredBelow++
     else this.#answered.add(requestNumber)
     while (this.#answered.delete(this.#answeredBelow)) this.#answeredBelow++

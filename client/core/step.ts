@@ -214,7 +214,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   endTry(request, { mayBeAnswered: false })
   if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
-  if (code === 'SESSION_LAPSED') return onSessionLapsed(state, request, out)
+  if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
   switch (ERRORS[code].retry) {
     case 'never':
@@ -245,12 +245,12 @@ function onOtherCluster(state: ClientState, request: Request, failure: Failure, 
  * The chain has forgotten the session. A write goes on in a new one if none of its tries can have taken
  * effect.
  */
-function onSessionLapsed(state: ClientState, request: Request, out: ClientOutbox): void {
+function onSessionExpired(state: ClientState, request: Request, out: ClientOutbox): void {
   const { session, sessionId } = request
   if (session !== null && session.id === sessionId) session.id = null
   if (mayHaveHappened(request)) {
-    const message = 'its session has lapsed, and with it what became of an earlier try'
-    return fail(state, request, { code: 'SESSION_LAPSED', message }, out)
+    const message = 'its session has expired, and with it what became of an earlier try'
+    return fail(state, request, { code: 'SESSION_EXPIRED', message }, out)
   }
   dropIdentity(state, request)
   dispatch(state, request, out)

@@ -66,7 +66,7 @@ function findChain(
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} has been removed, and with it what became of an earlier try`
-    fail(state, request, { code: 'SESSION_LAPSED', message }, out)
+    fail(state, request, { code: 'SESSION_EXPIRED', message }, out)
     return false
   }
   if (request.settles) return true

@@ -37,7 +37,7 @@ export async function fill(store: Store, keys: number): Promise<void> {
 }
 
 /**
- * Lets half of the clients read random keys, and the others write them, for as long as `deed` takes.
+ * Lets half of the clients read random keys, and the others write them, for as long as `fault` takes.
  * Operations that are under way at its end count, too.
  *
  * @param counts - whether the operations on a key enter the rates and times. Errors always count.
@@ -45,7 +45,7 @@ export async function fill(store: Store, keys: number): Promise<void> {
 export async function during(
   store: Store,
   keys: number,
-  deed: () => Promise<unknown>,
+  fault: () => Promise<unknown>,
   counts: (key: string) => boolean = () => true,
 ): Promise<Period> {
   const [reads, writes] = [build(), build()]
@@ -62,7 +62,7 @@ export async function during(
   }
   const begunMs = performance.now()
   const workers = Array.from({ length: CLIENTS }, (_, i) => work(i % 2 === 0))
-  await deed().finally(() => {
+  await fault().finally(() => {
     isOver = true
   })
   await Promise.all(workers)

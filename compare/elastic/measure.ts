@@ -108,10 +108,10 @@ export async function reshardRedis(ground: Ground, durability: 'durable' | 'rela
   }
 }
 
-async function grow(store: Store, ground: Ground, deed: () => Promise<void>): Promise<Growth> {
+async function grow(store: Store, ground: Ground, fault: () => Promise<void>): Promise<Growth> {
   await calm(store, ground) // warms up
   const before = await calm(store, ground)
-  const meanwhile = await during(store, ground.keys, deed)
+  const meanwhile = await during(store, ground.keys, fault)
   return { before, meanwhile, after: await calm(store, ground) }
 }
 

@@ -54,14 +54,14 @@ export function elasticSection(results: ElasticResults): string {
       ['Goal', 'Measured', ''],
       goalsOf(results).map(([goal, measured, holds]) => [goal, measured, holds ? 'met' : '**missed**']),
     ),
-    '**From one chain to four**, with three copies of each key. In Catenary, a write waits until all copies are on disk. Redis runs twice. *Durable* comes closest to that promise: `appendfsync always`, and `WAIT` for both replicas after each write. *Relaxed* is its usual setting: it syncs its log every second, and a write waits for no replica. `redis-cli --cluster reshard` runs with its defaults. Catenary grows twice, and shrinks in between. The first time is *cold*: its processes are seconds old, and Node.js is still compiling them. The goals are judged by the second time. The standstill of a key is the time of the slowest operation.',
+    '**From one chain to four**, with three copies of each key. In Catenary, a write waits until all copies are on disk. Redis runs twice. *Durable* comes closest to that promise: `appendfsync always`, and `WAIT` for both replicas after each write. *Relaxed* is its usual setting: it syncs its log every second, and a write waits for no replica. `redis-cli --cluster reshard` runs with its defaults. Catenary grows twice, and shrinks in between. The first time is *cold*: its processes are seconds old, and Node.js is still compiling them. The goals are checked by the second time. The stall of a key is the time of the slowest operation.',
     mdTable(
       [
         'System',
         'Keys moved',
         'Time',
         'Keys a second',
-        'Longest standstill',
+        'Longest stall',
         'The same before',
         'Writes before',
         'Meanwhile',
@@ -124,7 +124,7 @@ function goalsOf({ joins, native, ioredis, redis }: ElasticResults): Goal[] {
     joins.map(({ before, meanwhile }) => meanwhile.reads.perSecond / before.reads.perSecond),
   )
   const p99 = medianOf(joins.map(({ before, meanwhile }) => meanwhile.writes.p99Ms / before.writes.p99Ms))
-  const standstill = (kind: 'reads' | 'writes', limitMs: number): Goal => {
+  const stall = (kind: 'reads' | 'writes', limitMs: number): Goal => {
     const medianMs = medianOf(native.moves.map((move) => move[kind].slowestMs))
     return [
       `In a move of ${SLOTS_OF_A_MOVE} slots, ${kind} of these slots stand still for at most ${limitMs} ms (the slowest one; median of ${native.moves.length} moves)`,
@@ -137,8 +137,8 @@ function goalsOf({ joins, native, ioredis, redis }: ElasticResults): Goal[] {
       ? []
       : MODES.flatMap((mode) => goalsBeside(`${mode} Redis Cluster`, redis[mode], ioredis.warm))),
     ['Clients see no error', String(errors), errors === 0],
-    standstill('reads', 50),
-    standstill('writes', 200),
+    stall('reads', 50),
+    stall('writes', 200),
     ['Beside a join, reads keep 80 % of their rate (median)', `${Math.round(reads * 100)} %`, reads >= 0.8],
     ['Beside a join, p99 of writes at most doubles (median)', timesText(p99), p99 <= 2],
   ]

@@ -10,10 +10,10 @@ export async function openBare({ port, codec }: TargetSpec & { kind: 'bare' }): 
   const sent: Done[][] = []
   let waiting: Done[] = []
   let gone: string | null = null
-  const { socket, send } = await dialBare(port, (body) => {
+  const { socket, send } = await dialBare(port, (payload) => {
     const answered = sent.shift() ?? []
     let at = 0
-    readReplies(body, () => answered[at++]?.(null))
+    readReplies(payload, () => answered[at++]?.(null))
   })
   socket.once('close', () => {
     if (gone !== null) return

@@ -23,7 +23,7 @@ export type Done = (error: string | null) => void
 
 export interface Target {
   /**
-   * Begins an operation. Those of one turn leave together when it ends, in as few pieces as the protocol
+   * Begins an operation. Those of one iteration leave together when it ends, in as few pieces as the protocol
    * allows. `done` is called exactly once, and never from inside of this call.
    */
   submit(operation: WireOperation, done: Done): void

@@ -42,7 +42,7 @@ export function countLosses(
 }
 
 /** The longest time without an answer in a span, in ms. `answeredAtMs` is sorted. */
-export function longestStandstill(answeredAtMs: readonly number[], fromMs: number, toMs: number): number {
+export function longestStall(answeredAtMs: readonly number[], fromMs: number, toMs: number): number {
   let [longest, before] = [0, fromMs]
   for (const atMs of answeredAtMs) {
     if (atMs <= fromMs) continue

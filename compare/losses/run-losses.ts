@@ -8,7 +8,7 @@ import type { TargetSpec } from '../load/target.ts'
 import { spreadOf } from '../statistics.ts'
 import type { RunningSystem } from '../system.ts'
 import type { Library, Witness } from './libraries.ts'
-import { countLosses, type Ending, type Losses, longestStandstill } from './marks.ts'
+import { countLosses, type Ending, type Losses, longestStall } from './marks.ts'
 import type { Store } from './stores.ts'
 
 export interface LossRow extends Losses {
@@ -16,7 +16,7 @@ export interface LossRow extends Losses {
   readonly library: string
   readonly kills: number
   /** The longest time without any answer after each kill, in ms. */
-  readonly standstillsMs: readonly number[]
+  readonly stallsMs: readonly number[]
 }
 
 interface LossOptions {
@@ -87,8 +87,8 @@ async function measure(
     library: library.name,
     kills,
     ...countLosses(endings, found, library.appends),
-    standstillsMs: killedAtMs.map((atMs, i) =>
-      longestStandstill(writing.answeredAtMs, atMs, killedAtMs[i + 1] ?? endMs),
+    stallsMs: killedAtMs.map((atMs, i) =>
+      longestStall(writing.answeredAtMs, atMs, killedAtMs[i + 1] ?? endMs),
     ),
   }
 }
@@ -175,11 +175,11 @@ export const LOSSES_HEAD = [
   'answered, then lost',
   'done twice',
   'reported as failed (of these done)',
-  'standstill: median, longest',
+  'stall: median, longest',
 ] as const
 
 export function lossCells(row: LossRow): readonly string[] {
-  const spread = spreadOf(row.standstillsMs)
+  const spread = spreadOf(row.stallsMs)
   const seconds = (ms = 0) => (ms / 1000).toFixed(1)
   return [
     `${row.store}: ${row.library}`,

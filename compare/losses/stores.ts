@@ -24,7 +24,7 @@ export interface Store {
  */
 export const storesOf = (delayMs: number): readonly Store[] => [
   storeOf(catenarySystem('craq'), [catenaryClient]),
-  { ...storeOf(catenarySystem('redis'), [...REDIS_LIBRARIES, redisPy]), title: 'Catenary, Redis door' },
+  { ...storeOf(catenarySystem('redis'), [...REDIS_LIBRARIES, redisPy]), title: 'Catenary, Redis listener' },
   storeOf(redisCluster(delayMs), [...REDIS_LIBRARIES, redisPy]),
   storeOf(etcd, [etcd3]),
   storeOf(zookeeper, [nodeZookeeper, kazoo]),

@@ -34,7 +34,7 @@ export class ChainManager {
   form(chain: ChainId, servers: readonly PricedServer[]): void {
     this.#publish(
       chain,
-      servers.map((server) => ({ ...lifeOf(server), serving: true, leaving: false })),
+      servers.map((server) => ({ ...incarnationOf(server), serving: true, leaving: false })),
     )
   }
 
@@ -65,7 +65,7 @@ export class ChainManager {
     if (config.members.some((member) => !member.serving || waiting[0] === member.server)) return
     const server = waiting.shift()
     if (server === undefined) return
-    this.#publish(chain, config.members, lifeOf(this.#world.server(server)))
+    this.#publish(chain, config.members, incarnationOf(this.#world.server(server)))
   }
 
   #onReport(chain: ChainId, report: ReplicaReport): void {
@@ -112,7 +112,7 @@ export class ChainManager {
   }
 }
 
-const lifeOf = ({ id, process }: PricedServer): Joiner => ({
+const incarnationOf = ({ id, process }: PricedServer): Joiner => ({
   server: id,
-  incarnation: asIncarnation(process.life),
+  incarnation: asIncarnation(process.incarnation),
 })

@@ -77,7 +77,7 @@ export function closedReads(world: PaperWorld, meter: Meter, options: ReadOption
     const server = config === undefined ? null : pick(config)
     if (config === undefined || server === null) return done(null)
     world.read({ server, chain: CHAIN }, GET, (answer) => {
-      if (answer === null) broken.add(lifeOf(config, server))
+      if (answer === null) broken.add(incarnationOf(config, server))
       done(answer)
     })
   }
@@ -102,12 +102,13 @@ function readTarget(
 ): ServerId | null {
   if (readers === 'tail') return tailOf(config)?.server ?? null
   const serving = servingMembers(config)
-  const isReached = ({ server }: (typeof serving)[number]) => !client.broken.has(lifeOf(config, server))
+  const isReached = ({ server }: (typeof serving)[number]) =>
+    !client.broken.has(incarnationOf(config, server))
   const reached = client.broken.size === 0 ? serving : serving.filter(isReached)
   return reached.length === 0 ? null : client.rng.pick(reached).server
 }
 
-const lifeOf = (config: ChainConfig, server: ServerId): string =>
+const incarnationOf = (config: ChainConfig, server: ServerId): string =>
   `${server} ${memberOf(config, server)?.incarnation}`
 
 /** Sends one write to the head, until it succeeds. */

@@ -15,7 +15,7 @@ export interface Costs extends MeasuredCosts {
   /** Size of a message without its values. */
   readonly headerBytes: number
   /** A replica handles at most this many events before it sends what they caused. 1: it batches nothing. */
-  readonly eventsPerTurn: number
+  readonly eventsPerIteration: number
   /**
    * `shared`: one question of a replica stands for all reads that wait for it, as in our protocol. `each`:
    * every read pays for a question of its own, as in the paper's implementation. The protocol is the same;
@@ -69,7 +69,7 @@ export const emulabCosts: Costs = {
   jitter: 0.1,
   bytesPerUs: 11.512,
   headerBytes: 60.2,
-  eventsPerTurn: 1,
+  eventsPerIteration: 1,
   questions: 'shared',
 }
 
@@ -90,7 +90,7 @@ export const chainReplicationCosts: Costs = {
   jitter: 0,
   bytesPerUs: 1e9,
   headerBytes: 0,
-  eventsPerTurn: 1,
+  eventsPerIteration: 1,
   questions: 'shared',
 }
 
@@ -131,7 +131,7 @@ export function measuredCosts(measured: MeasuredNumbers): Costs {
     byteUs: 0.0005,
     jitter: 0.1,
     headerBytes: 80,
-    eventsPerTurn: 256,
+    eventsPerIteration: 256,
     questions: 'shared',
   }
 }

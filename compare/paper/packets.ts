@@ -6,7 +6,7 @@ import type { ChainId, RequestId } from '../../protocol/ids.ts'
 import type { MessagePrices } from '../../sim/kernel/network-model.ts'
 import type { Costs } from './costs.ts'
 
-export const DOOR = 'store'
+export const LISTENER = 'store'
 
 /** A message to a replica. */
 export interface Packet {
@@ -25,11 +25,12 @@ export interface Answer {
 }
 
 export const pricesOf = (costs: Costs): MessagePrices => ({
-  cardUs: (body: Packet | Answer) =>
-    ('event' in body
-      ? (costs.headerBytes + valueBytes(body.event)) * body.weight
-      : costs.headerBytes + answerBytes(body)) / costs.bytesPerUs,
-  cpuUs: (body: Packet | Answer) => ('event' in body ? cpuUs(costs, body.event) * body.weight : 0),
+  cardUs: (payload: Packet | Answer) =>
+    ('event' in payload
+      ? (costs.headerBytes + valueBytes(payload.event)) * payload.weight
+      : costs.headerBytes + answerBytes(payload)) / costs.bytesPerUs,
+  cpuUs: (payload: Packet | Answer) =>
+    'event' in payload ? cpuUs(costs, payload.event) * payload.weight : 0,
 })
 
 function cpuUs(costs: Costs, event: ReplicaEvent): number {

@@ -13,7 +13,7 @@ import { SimTransport } from '../../sim/kernel/transport.ts'
 import { World } from '../../sim/kernel/world.ts'
 import { ChainManager } from './chain-manager.ts'
 import type { Costs } from './costs.ts'
-import { type Answer, DOOR, type Packet, pricesOf } from './packets.ts'
+import { type Answer, LISTENER, type Packet, pricesOf } from './packets.ts'
 import { PricedServer } from './priced-server.ts'
 
 interface PaperWorldOptions {
@@ -111,10 +111,10 @@ export class PaperWorld extends World {
     const process = this.addProcess(name)
     process.start(() => {})
     const events = {
-      onBody: (_: string, answer: Answer) => this.#end(answer.request, answer),
+      onPayload: (_: string, answer: Answer) => this.#end(answer.request, answer),
       onDown: () => {},
     }
-    return new SimTransport({ network: this.network, process, door: DOOR, listens: false, events })
+    return new SimTransport({ network: this.network, process, listener: LISTENER, listens: false, events })
   }
 
   #ask(

@@ -9,7 +9,7 @@ import type { SimProcess } from '../../sim/kernel/process.ts'
 import { SimTransport } from '../../sim/kernel/transport.ts'
 import { BareReplica } from '../../sim/server/bare-replica.ts'
 import type { Costs } from './costs.ts'
-import { type Answer, DOOR, type Packet } from './packets.ts'
+import { type Answer, LISTENER, type Packet } from './packets.ts'
 
 /** The parts of its world that a server uses. */
 interface Surroundings {
@@ -35,16 +35,16 @@ export class PricedServer {
     this.start()
   }
 
-  /** Begins a life with an empty disk. Its number is the incarnation. */
+  /** Begins an incarnation with an empty disk. Its number is the incarnation. */
   start(): void {
     const { process } = this
     const { network, tickUs } = this.world
-    const onBody = (from: string, body: unknown) =>
-      this.hosted((body as Packet).chain).take(body as Packet, from)
+    const onPayload = (from: string, payload: unknown) =>
+      this.hosted((payload as Packet).chain).take(payload as Packet, from)
     process.start(() => {
       this.#hosted.clear()
-      const events = { onBody, onDown: () => {} } // the papers' servers die silently
-      this.transport = new SimTransport({ network, process, door: DOOR, listens: true, events })
+      const events = { onPayload, onDown: () => {} } // the papers' servers die silently
+      this.transport = new SimTransport({ network, process, listener: LISTENER, listens: true, events })
       if (tickUs === null) return
       process.timers.every(tickUs / 1000, () => {
         for (const chain of this.#hosted.keys()) this.tell(chain, { type: 'tick' })
@@ -62,7 +62,7 @@ export class PricedServer {
     const hosted = this.#hosted.get(chain) ?? new PricedReplica(chain, this)
     if (hosted.up) return hosted
     this.#hosted.set(chain, hosted)
-    hosted.start(this.process.life)
+    hosted.start(this.process.incarnation)
     return hosted
   }
 }
@@ -76,8 +76,8 @@ class PricedReplica extends BareReplica<MemoryStore> {
   /** The packet that is being handled. */
   #packet: Packet | null = null
   /** Messages that leave when the turn ends. */
-  readonly #outgoing: { readonly to: string; readonly body: Packet | Answer }[] = []
-  #eventsInTurn = 0
+  readonly #outgoing: { readonly to: string; readonly payload: Packet | Answer }[] = []
+  #eventsInIteration = 0
   #isGathering = false
   #isSyncing = false
 
@@ -98,24 +98,24 @@ class PricedReplica extends BareReplica<MemoryStore> {
     this.#packet = packet
     this.handle(packet.event)
     this.#packet = null
-    if (++this.#eventsInTurn >= this.#server.world.costs.eventsPerTurn) this.endTurn()
-    else if (!this.#isGathering) this.#nextTurn()
+    if (++this.#eventsInIteration >= this.#server.world.costs.eventsPerIteration) this.endIteration()
+    else if (!this.#isGathering) this.#nextIteration()
   }
 
   /** Ends the turn, if it had events. The next one has the events that wait now, and no later ones. */
-  #nextTurn(): void {
-    this.#isGathering = this.#eventsInTurn > 0
+  #nextIteration(): void {
+    this.#isGathering = this.#eventsInIteration > 0
     if (!this.#isGathering) return
-    this.endTurn()
-    this.#server.process.run(() => this.#nextTurn())
+    this.endIteration()
+    this.#server.process.run(() => this.#nextIteration())
   }
 
-  override endTurn(): void {
-    this.#eventsInTurn = 0
+  override endIteration(): void {
+    this.#eventsInIteration = 0
     if (!this.#isSyncing) this.#sync()
-    super.endTurn()
-    for (const { to, body } of this.#outgoing.splice(0))
-      this.#server.transport?.send(to, body, 'result' in body)
+    super.endIteration()
+    for (const { to, payload } of this.#outgoing.splice(0))
+      this.#server.transport?.send(to, payload, 'result' in payload)
   }
 
   /** Only one sync runs at a time. Records that are logged meanwhile share the next one. */
@@ -127,7 +127,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
     const onSynced = () => {
       this.#isSyncing = false
       this.log.onSynced(upTo)
-      this.log.dropBefore(upTo + 1) // no life reads the log of an earlier one
+      this.log.dropBefore(upTo + 1) // no incarnation reads the log of an earlier one
       if (world.costs.syncUs === 0) this.handle(durable)
       else this.#server.tell(this.#chain, durable)
     }
@@ -138,7 +138,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
 
   send(to: ServerId, message: ChainMessage): void {
     const event = { type: 'message', from: this.id, message } as const
-    this.#outgoing.push({ to, body: { chain: this.#chain, event, weight: this.#weightOf(message) } })
+    this.#outgoing.push({ to, payload: { chain: this.#chain, event, weight: this.#weightOf(message) } })
   }
 
   #weightOf({ type }: ChainMessage): number {
@@ -149,7 +149,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
 
   reply(request: RequestId, result: Answer['result']): void {
     const asked = this.#packet?.event.type !== 'read'
-    this.#outgoing.push({ to: this.#clients.get(request) ?? '', body: { request, result, asked } })
+    this.#outgoing.push({ to: this.#clients.get(request) ?? '', payload: { request, result, asked } })
     this.#clients.delete(request)
   }
 

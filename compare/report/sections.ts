@@ -113,14 +113,14 @@ export const MEASURED_SECTIONS: readonly Section[] = [
   {
     id: 'failure',
     title: 'While something dies',
-    lead: 'Reads and writes, each eight at a time, without a pause, while one process is killed and comes back later. A standstill is a time with less than a twentieth of the usual answers. A loop stands still once all of its eight wait: when CRAQ’s tail dies, for the few keys that were being written; clean ones could be read. How long a system waits before it believes that a member is dead is a setting of each; the flags are below.',
+    lead: 'Reads and writes, each eight at a time, without a pause, while one process is killed and comes back later. A stall is a time with less than a twentieth of the usual answers. A loop stands still once all of its eight wait: when CRAQ’s tail dies, for the few keys that were being written; clean ones could be read. How long a system waits before it believes that a member is dead is a setting of each; the flags are below.',
     body: (results) =>
       cards(
         failurePoints(results).map((point) => {
           const title = `${titleOf(results, point)}: ${point.workload.name}`
           const both = [point, writesBeside(results, point)]
           const errors = both.reduce((sum, one) => sum + (one?.runs[0]?.load.errors ?? 0), 0)
-          const remark = `Longest standstill: ${pauseText(results, point)}. ${errors.toLocaleString('en')} operations failed.`
+          const remark = `Longest stall: ${pauseText(results, point)}. ${errors.toLocaleString('en')} operations failed.`
           return lineFigure({ title, chart: failureChart(results, point), remark, isHalf: true })
         }),
       ),

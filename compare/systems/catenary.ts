@@ -88,7 +88,7 @@ const FLAVOURS = {
     ways: CRAQ_WAYS,
   },
   redis: {
-    title: 'Catenary through its Redis door',
+    title: 'Catenary through its Redis listener',
     says: 'GET at every replica, SET at the head (--redis-port)',
     onlyIfNamed: true,
     ways: [strong('any replica', 'spread')],

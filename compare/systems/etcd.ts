@@ -65,7 +65,7 @@ export const etcd = peerSystem({
         : 'fsync of the log of a majority before a write is acknowledged (the default)',
     flags: [...settings(options), 'everything else as by default (heartbeat 100 ms, election 1000 ms)'],
     client:
-      'gRPC by hand over one plain HTTP/2 connection per member, constant headers, no promise per operation, one write per turn; ' +
+      'gRPC by hand over one plain HTTP/2 connection per member, constant headers, no promise per operation, one write per iteration; ' +
       'reads and writes round robin over the members, as etcd’s own benchmark does; the CPU share of the load process is recorded with every run',
   }),
   variants: (endpoints) => [

@@ -85,7 +85,7 @@ export const jetstream = peerSystem({
       'everything else as by default',
     ],
     client:
-      'the text protocol by hand over one connection per server, no promise per operation, one write per turn; round robin; reads are direct gets, ' +
+      'the text protocol by hand over one connection per server, no promise per operation, one write per iteration; round robin; reads are direct gets, ' +
       'answered by any replica; the CPU share of the load process is recorded with every run',
   }),
   variants: (endpoints) => [

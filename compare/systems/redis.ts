@@ -47,7 +47,7 @@ const redisSystem = ({ size, ...names }: Shape): System =>
       const { says } = DURABILITY[options.durability]
       const common = {
         version: versionText(redisVersion()),
-        client: `RESP2 by hand, no promise per operation, one write per turn and connection; ${wait === 0 ? 'one connection, all that is outstanding pipelined' : 'WAIT holds its connection up, so each outstanding write has one of 64 connections (like redis-benchmark -c 64); reads have their own'}`,
+        client: `RESP2 by hand, no promise per operation, one write per iteration and connection; ${wait === 0 ? 'one connection, all that is outstanding pipelined' : 'WAIT holds its connection up, so each outstanding write has one of 64 connections (like redis-benchmark -c 64); reads have their own'}`,
       }
       if (wait === 0) return { ...common, durability: says, flags: settings(options) }
       return {

@@ -89,7 +89,7 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
       'sync, then read: the leader answers sync without asking a majority, so such a read is linearizable only while the leader is not deposed',
     ],
     client:
-      'raw frames of the client protocol, no promise per operation, one write per turn; two sessions with each member, one for reads and one for writes ' +
+      'raw frames of the client protocol, no promise per operation, one write per iteration; two sessions with each member, one for reads and one for writes ' +
       '(a session is answered in order, so reads behind writes would wait for them), round robin; the CPU share of the load process is recorded with every run',
   }),
   variants: zookeeperVariants,

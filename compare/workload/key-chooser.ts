@@ -1,11 +1,11 @@
 import type { KeyChooser } from '../load/task.ts'
 import { fnvHash64, type Hash64, remainder } from './fnv-hash.ts'
-import { type Dice, ZIPFIAN_CONSTANT, Zipfian } from './zipfian.ts'
+import { type Rng, ZIPFIAN_CONSTANT, Zipfian } from './zipfian.ts'
 
 /** Draws the number of a record that is there. `recordCount`: how many are there now. */
-export type DrawKey = (dice: Dice, recordCount: number) => number
+export type DrawKey = (rng: Rng, recordCount: number) => number
 
-const below = (dice: Dice, count: number) => Math.floor(dice.fraction() * count)
+const below = (rng: Rng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
  * The draw of a workload. Numbers are those of insertion: 0 is the first record.
@@ -26,23 +26,23 @@ export function drawKeys(
     case 'zipfian': {
       // YCSB's bounds are inclusive: there is one more than there are records.
       const draw = scrambledZipfian(recordCount + insertsExpected + 1, chooser.constant)
-      return (dice, count) => {
-        let key = draw(dice)
-        while (key >= count) key = draw(dice)
+      return (rng, count) => {
+        let key = draw(rng)
+        while (key >= count) key = draw(rng)
         return key
       }
     }
     case 'latest': {
       const zipfian = new Zipfian(recordCount, { constant: chooser.constant })
-      return (dice, count) => {
+      return (rng, count) => {
         zipfian.grow(count)
-        return count - 1 - zipfian.next(dice)
+        return count - 1 - zipfian.next(rng)
       }
     }
     case 'hot': {
       const keys = Math.min(chooser.keys, recordCount)
       if (keys < 1) throw new RangeError('hot keys: at least one is needed')
-      return (dice) => below(dice, keys)
+      return (rng) => below(rng, keys)
     }
   }
 }
@@ -56,13 +56,13 @@ export const SCRAMBLED_ITEMS = 10_000_000_000
 export const SCRAMBLED_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
-export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (dice: Dice) => number {
+export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (rng: Rng) => number {
   // From 0 to the item count inclusive, as YCSB says it: one more than the constant was computed for.
   const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZETA } : {}
   const zipfian = new Zipfian(SCRAMBLED_ITEMS + 1, { constant, ...known })
   const hash: Hash64 = { high: 0, low: 0 }
-  return (dice) => {
-    fnvHash64(zipfian.next(dice), hash)
+  return (rng) => {
+    fnvHash64(zipfian.next(rng), hash)
     return remainder(hash, recordCount)
   }
 }

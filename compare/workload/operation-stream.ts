@@ -2,7 +2,7 @@ import type { Operation, OperationType, WireOperation } from '../load/target.ts'
 import type { WorkloadSpec } from '../load/task.ts'
 import { keyName } from './fnv-hash.ts'
 import { type DrawKey, drawKeys } from './key-chooser.ts'
-import type { Dice } from './zipfian.ts'
+import type { Rng } from './zipfian.ts'
 
 /** Several values take turns, so that a store that notices equal values gains nothing. */
 const VALUES = 8
@@ -14,7 +14,7 @@ const ROUNDING = 1e-9
 type KeptType = 'read' | 'update' | 'read-modify-write'
 
 /**
- * The operations of a workload, one after another. Same workload and dice, same operations. What is drawn
+ * The operations of a workload, one after another. Same workload and rng, same operations. What is drawn
  * again is the same object: a load generator that makes nothing has nothing to collect.
  *
  * @example
@@ -23,7 +23,7 @@ type KeptType = 'read' | 'update' | 'read-modify-write'
  */
 export class OperationStream {
   readonly #workload: WorkloadSpec
-  readonly #dice: Dice
+  readonly #rng: Rng
   readonly #draw: DrawKey
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly OperationType[]
@@ -34,10 +34,10 @@ export class OperationStream {
   #recordCount: number
 
   /** @throws {RangeError} the shares do not add up to 1, or there is no record. */
-  constructor(workload: WorkloadSpec, dice: Dice) {
+  constructor(workload: WorkloadSpec, rng: Rng) {
     const { recordCount, shares } = workload
     this.#workload = workload
-    this.#dice = dice
+    this.#rng = rng
     this.#types = TYPES.filter((type) => (shares[type] ?? 0) > 0)
     let sum = 0
     this.#bounds = this.#types.map((type) => {
@@ -52,7 +52,7 @@ export class OperationStream {
     // records.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
     this.#draw = drawKeys(workload.keys, { recordCount, insertsExpected })
-    this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, dice))
+    this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))
     const room = () => new Array<Operation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
     const kept = (type: KeptType) => ((shares[type] ?? 0) > 0 ? room() : [])
     this.#kept = {
@@ -68,12 +68,12 @@ export class OperationStream {
       case 'read':
       case 'update':
       case 'read-modify-write':
-        return this.#onRecord(type, this.#draw(this.#dice, this.#recordCount))
+        return this.#onRecord(type, this.#draw(this.#rng, this.#recordCount))
       case 'insert':
         return this.insertOf(this.#nextInsert++)
       case 'scan': {
-        const key = keyName(this.#draw(this.#dice, this.#recordCount))
-        const limit = 1 + Math.floor(this.#dice.fraction() * this.#workload.scanLengthMax)
+        const key = keyName(this.#draw(this.#rng, this.#recordCount))
+        const limit = 1 + Math.floor(this.#rng.fraction() * this.#workload.scanLengthMax)
         return { type, key, limit }
       }
       case undefined:
@@ -92,7 +92,7 @@ export class OperationStream {
   }
 
   #drawType(): OperationType | undefined {
-    const fraction = this.#dice.fraction()
+    const fraction = this.#rng.fraction()
     const found = this.#bounds.findIndex((bound) => fraction < bound)
     return this.#types[found < 0 ? this.#types.length - 1 : found]
   }
@@ -112,8 +112,8 @@ export class OperationStream {
   }
 }
 
-function randomValue(bytes: number, dice: Dice): Uint8Array {
+function randomValue(bytes: number, rng: Rng): Uint8Array {
   const value = new Uint8Array(bytes)
-  for (let i = 0; i < bytes; i++) value[i] = Math.floor(dice.fraction() * 256)
+  for (let i = 0; i < bytes; i++) value[i] = Math.floor(rng.fraction() * 256)
   return value
 }

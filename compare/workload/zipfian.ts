@@ -4,7 +4,7 @@
  * and item 1; the others follow Gray's approximation, as YCSB's do.
  */
 
-export interface Dice {
+export interface Rng {
   /** 0 to 1, without 1. */
   fraction(): number
 }
@@ -72,8 +72,8 @@ export class Zipfian {
     this.#prepare()
   }
 
-  next(dice: Dice): number {
-    const fraction = dice.fraction()
+  next(rng: Rng): number {
+    const fraction = rng.fraction()
     const share = fraction * this.#zeta
     if (share < 1) return 0
     if (share < this.#second) return Math.min(1, this.#count - 1)

@@ -49,10 +49,10 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
 
   const listening = await listenBare((send) => {
     const writer = replies()
-    return (body) => {
-      relay?.send(encodeFrame(body))
-      log?.append(body)
-      readRequests(body, (key, value) => {
+    return (payload) => {
+      relay?.send(encodeFrame(payload))
+      log?.append(payload)
+      readRequests(payload, (key, value) => {
         if (value !== null) values.set(key, value)
         writer.put('', value === null ? (values.get(key) ?? null) : null)
       })

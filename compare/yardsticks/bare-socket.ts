@@ -1,4 +1,4 @@
-/** The least that a Node process can do to speak our frames: a hello, then bodies in both directions. */
+/** The least that a Node process can do to speak our frames: a hello, then payloads in both directions. */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
@@ -8,28 +8,28 @@ const FRAME_BYTES_MAX = 64 * 1024 * 1024
 const READ_BUFFER_BYTES = 256 * 1024
 const HELLO: Hello = { from: 'bare', to: '', cluster: 'bare', listens: false, auth: 'none' }
 
-type OnBody = (body: Uint8Array) => void
+type OnPayload = (payload: Uint8Array) => void
 type Send = (frame: Uint8Array) => void
 
-/** Cuts what arrives into bodies. */
-function splitting(onBody: OnBody): (chunk: Uint8Array) => void {
+/** Cuts what arrives into payloads. */
+function splitting(onPayload: OnPayload): (chunk: Uint8Array) => void {
   const splitter = new FrameSplitter(FRAME_BYTES_MAX)
   return (chunk) => {
     splitter.push(chunk)
-    for (let body = splitter.next(); body !== null; body = splitter.next()) onBody(body)
+    for (let payload = splitter.next(); payload !== null; payload = splitter.next()) onPayload(payload)
   }
 }
 
 /**
- * Connects to a port. A body may be written over once `onBody` has returned.
+ * Connects to a port. A payload may be written over once `onPayload` has returned.
  *
  * @throws where nobody answers there.
  */
-export function dialBare(port: number, onBody: OnBody): Promise<{ socket: Socket; send: Send }> {
+export function dialBare(port: number, onPayload: OnPayload): Promise<{ socket: Socket; send: Send }> {
   return new Promise((resolve, reject) => {
     let isGreeted = false
-    const onChunk = splitting((body) => {
-      if (isGreeted) return onBody(body)
+    const onChunk = splitting((payload) => {
+      if (isGreeted) return onPayload(payload)
       isGreeted = true
       resolve({ socket, send: (frame) => void socket.write(frame) })
     })
@@ -51,12 +51,12 @@ export function dialBare(port: number, onBody: OnBody): Promise<{ socket: Socket
  * @param port - Default: a free one.
  */
 export async function listenBare(
-  onConnection: (send: Send) => OnBody,
+  onConnection: (send: Send) => OnPayload,
   port = 0,
 ): Promise<{ port: number; server: Server }> {
   const server = createServer({ noDelay: true }, (socket) => {
     const send = (frame: Uint8Array) => void socket.write(frame)
-    let handle: OnBody = (hello) => {
+    let handle: OnPayload = (hello) => {
       const { from, cluster } = decodeHello(hello)
       send(encodeFrame(encodeHello({ ...HELLO, to: from, cluster })))
       handle = onConnection(send)
@@ -64,7 +64,7 @@ export async function listenBare(
     socket.on('error', () => socket.destroy())
     socket.on(
       'data',
-      splitting((body) => handle(body)),
+      splitting((payload) => handle(payload)),
     )
   })
   await new Promise<void>((resolve) => server.listen(port, HOST, resolve))

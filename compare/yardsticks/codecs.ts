@@ -24,8 +24,8 @@ interface Writer {
 interface Codec {
   requests(): Writer
   replies(): Writer
-  readRequests(body: Uint8Array, handle: (key: string, value: Uint8Array | null) => void): void
-  readReplies(body: Uint8Array, handle: () => void): void
+  readRequests(payload: Uint8Array, handle: (key: string, value: Uint8Array | null) => void): void
+  readReplies(payload: Uint8Array, handle: () => void): void
 }
 
 const CHAIN = asChainId('c0')
@@ -63,16 +63,16 @@ function batchWriter<Message>(
 const fields: Codec = {
   requests: () => batchWriter(requestOf, encodeClientBatch),
   replies: () => batchWriter(replyOf, encodeServerBatch),
-  readRequests(body, handle) {
-    for (const message of decodeClientBatch(body)) {
+  readRequests(payload, handle) {
+    for (const message of decodeClientBatch(payload)) {
       if (message.type === 'read' && message.command.type === 'get')
         handle(message.command.keys[0] ?? '', null)
       if (message.type === 'write' && message.command.type === 'put')
         handle(message.command.key, message.command.value)
     }
   },
-  readReplies(body, handle) {
-    for (const _ of decodeServerBatch(body)) handle()
+  readReplies(payload, handle) {
+    for (const _ of decodeServerBatch(payload)) handle()
   },
 }
 
@@ -108,8 +108,8 @@ class FixedWriter implements Writer {
 const fixed: Codec = {
   requests: () => new FixedWriter(),
   replies: () => new FixedWriter(),
-  readRequests(body, handle) {
-    const bytes = Buffer.from(body.buffer, body.byteOffset, body.length)
+  readRequests(payload, handle) {
+    const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
     for (let at = 0; at < bytes.length; ) {
       const keyAt = at + HEADER_BYTES
       const valueAt = keyAt + i32At(bytes, at)
@@ -119,8 +119,8 @@ const fixed: Codec = {
       handle(key, valueBytes < 0 ? null : new Uint8Array(bytes.subarray(valueAt, at)))
     }
   },
-  readReplies(body, handle) {
-    for (let at = 0; at < body.length; at += HEADER_BYTES + Math.max(0, i32At(body, at + 4))) handle()
+  readReplies(payload, handle) {
+    for (let at = 0; at < payload.length; at += HEADER_BYTES + Math.max(0, i32At(payload, at + 4))) handle()
   },
 }
 

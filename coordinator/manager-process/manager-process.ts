@@ -1,7 +1,7 @@
-/** A manager in a process of its own, and its http door. */
+/** A manager in a process of its own, and its http listener. */
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
-import { openHttpDoor } from '../../runtime/http/listener.ts'
+import { openHttpListener } from '../../runtime/http/listener.ts'
 import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
 import { followUsers, guardOf } from '../../runtime/security/guard.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
@@ -21,7 +21,7 @@ export async function startManagerProcess(
      * the new one. Default: null.
      */
     readonly formerSecret?: ClusterSecret | null
-    /** Null: the http door is unencrypted. Default: null. */
+    /** Null: the http listener is unencrypted. Default: null. */
     readonly tls?: TlsFiles | null
   },
 ): Promise<{ stop(): Promise<void> }> {
@@ -39,7 +39,7 @@ export async function startManagerProcess(
   }
   const status = () => manager.status()
   try {
-    const http = await openHttpDoor({
+    const http = await openHttpListener({
       ...listen,
       logins: guard.logins,
       certificates: guard.certificates,

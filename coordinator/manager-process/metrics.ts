@@ -3,16 +3,16 @@
 import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
 import type { ManagerStatus } from './manager-loop.ts'
 
-export interface ManagerSight {
+export interface ManagerView {
   /** Null: there is no manager in this process. */
   readonly manager: ManagerStatus | null
 }
 
 /** A number of the manager; null if there is none. */
 const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
-  gauge(name, help, ({ manager }: ManagerSight) => (manager === null ? null : value(manager)))
+  gauge(name, help, ({ manager }: ManagerView) => (manager === null ? null : value(manager)))
 
-export const MANAGER_FAMILIES: readonly Family<ManagerSight>[] = [
+export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
   gaugeOf('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
   gaugeOf('catenary_manager_connected', '1 while it has a session with the coordinators', ({ session }) =>
     session === 'connected' ? 1 : 0,
@@ -34,5 +34,5 @@ export const MANAGER_FAMILIES: readonly Family<ManagerSight>[] = [
   ),
 ]
 
-export const managerMetrics = (look: () => ManagerSight): MetricPage<ManagerSight> =>
+export const managerMetrics = (look: () => ManagerView): MetricPage<ManagerView> =>
   new MetricPage(MANAGER_FAMILIES, look)

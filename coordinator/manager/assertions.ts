@@ -39,7 +39,7 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   }
   const reports = chain?.reports ?? []
   for (const member of after.members) {
-    const was = sameLife(before, member)
+    const was = sameIncarnation(before, member)
     if (!member.serving || was?.serving) continue
     const handedOff = was !== null && validReport(reports, before, member)?.state === 'serving'
     invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () => story(proposal))
@@ -78,8 +78,8 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
-  const remaining = before.members.filter((member) => sameLife(after, member) !== null)
-  const kept = after.members.filter((member) => sameLife(before, member) !== null)
+  const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
+  const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
   const isTurn =
     before.yielding === true &&
@@ -96,13 +96,13 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
       () => `${member.server} is alive and has not left: ${story(proposal)}`,
     )
   }
-  const servesOn = servingMembers(before).some((member) => sameLife(after, member)?.serving === true)
+  const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
   const returns = servingMembers(after).some((member) => isReturn(view, before, member))
   invariant('ServingNeverEmpty', servesOn || returns, () => `nobody serves on: ${story(proposal)}`)
 }
 
 /**
- * Whether a serving member returns in a new life while no serving member lives. Only in this case does a
+ * Whether a serving member returns in a new incarnation while no serving member lives. Only in this case does a
  * member serve without a handoff.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
@@ -125,7 +125,7 @@ function checkSeed(view: ManagerView, proposal: Proposal, before: ChainConfig | 
   invariant('ServingNeverEmpty', empty, () => `created although somebody holds its data: ${story(proposal)}`)
 }
 
-const sameLife = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
+const sameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
 const story = ({ chain, config, step, reason }: Proposal) => `${chain}@${config.epoch} ${step}: ${reason}`

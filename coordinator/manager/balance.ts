@@ -49,7 +49,7 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
     const better = (servers: readonly ServerId[]) =>
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = replacements(view, state, load, config, better)
-    if (!state.turnBackoffs.has(config.chain)) candidates.push(...turns(view, config, better))
+    if (!state.rotationBackoffs.has(config.chain)) candidates.push(...turns(view, config, better))
     load.add(config)
     for (const candidate of candidates)
       if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
@@ -99,8 +99,8 @@ function turns(view: ManagerView, config: ChainConfig, better: Better): Candidat
 }
 
 /** Says why a chain waits before it tries to turn again. */
-export const turnBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
-  `${chain} did not turn in time; each try stops its writes, so the next one comes ${limits.turnBackoffMs / 1000} s after that`
+export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
+  `${chain} did not turn in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
 /** Says why a chain cannot turn; null: it can. */
 export function whyHeadStays({ servers }: ManagerView, { chain, members }: ChainConfig): string | null {

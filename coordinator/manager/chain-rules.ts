@@ -18,7 +18,7 @@ import {
 import { comeBack } from './last-member.ts'
 import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
-import { moveHead, releaseSurplus, takesPlace, turnChain } from './shape-rules.ts'
+import { moveHead, releaseSurplus, rotateChain, takesPlace } from './shape-rules.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
 type Rule = (chain: ChainCase) => Change | null
@@ -38,7 +38,7 @@ const RULES: readonly Rule[] = [
   demoteSuspect,
   addJoiner,
   drainMember,
-  turnChain,
+  rotateChain,
   releaseSurplus,
   moveHead,
 ]

@@ -23,7 +23,7 @@ export interface PlannerLimits {
   /** A chain that has not turned this long after its head was asked to yield keeps that head. */
   readonly yieldMs: number
   /** After such a failure the chain does not try again for this long, because each try stops its writes. */
-  readonly turnBackoffMs: number
+  readonly rotationBackoffMs: number
   /** At most this many chains fill one server at a time: a restart must not become a repair storm. */
   readonly joinsPerServerMax: number
   /**
@@ -47,7 +47,7 @@ export const PLANNER_LIMITS: PlannerLimits = {
   rejoinBackoffMs: 5_000,
   demotedBackoffMs: 60_000,
   yieldMs: 5_000,
-  turnBackoffMs: 30_000,
+  rotationBackoffMs: 30_000,
   joinsPerServerMax: 8,
   lingerMs: 10_000,
   betweenMovesMs: 200,

@@ -26,8 +26,8 @@ export function observe(view: ManagerView, state: PlannerState): void {
   for (const key of live) if (!state.suspicions.has(key)) state.suspicions.set(key, view.nowMs)
   for (const key of state.suspicions.keys()) if (!live.has(key)) state.suspicions.delete(key)
   for (const [key, { untilMs }] of state.backoffs) if (untilMs <= view.nowMs) state.backoffs.delete(key)
-  for (const [chain, untilMs] of state.turnBackoffs)
-    if (untilMs <= view.nowMs) state.turnBackoffs.delete(chain)
+  for (const [chain, untilMs] of state.rotationBackoffs)
+    if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
 }
 
 function observeMissing(view: ManagerView, { missingSinceMs }: PlannerState, config: ChainConfig): void {

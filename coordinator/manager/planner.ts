@@ -8,7 +8,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { checkProposal } from './assertions.ts'
-import { isBalancing, isSteady, nextMove, turnBackoffNote } from './balance.ts'
+import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
 import { type ChainCase, type Change, join } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
 import { observe } from './memory.ts'
@@ -92,9 +92,9 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
     return
   const move = nextMove(view, state, load)
   if (move === null) {
-    for (const chain of state.turnBackoffs.keys())
-      draft.waiting.push({ chain, reason: turnBackoffNote(chain, state) })
-    draft.isBalanced = view.orders.balance && state.turnBackoffs.size === 0
+    for (const chain of state.rotationBackoffs.keys())
+      draft.waiting.push({ chain, reason: rotationBackoffNote(chain, state) })
+    draft.isBalanced = view.orders.balance && state.rotationBackoffs.size === 0
     return
   }
   const { config, dataVersion } = view.chains.get(move.chain) ?? {}

@@ -20,7 +20,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 
 /** The memory of one data server. */
-export interface Testimony {
+export interface ServerReport {
   readonly server: ServerId
   /** The newest configuration of each chain that it knows or remembers. */
   readonly configurations: readonly ChainConfig[]
@@ -49,7 +49,7 @@ export const EPOCHS_SKIPPED = 1_000_000
  */
 export function recoverChains(
   chains: readonly ChainId[],
-  heard: readonly Testimony[],
+  heard: readonly ServerReport[],
   kept: readonly ChainConfig[] = [],
 ): RecoveredChains {
   const configurations: ChainConfig[] = []
@@ -79,7 +79,7 @@ export function recoverChains(
  * Adds the chains that a server knows and the options do not. Servers take over the options of coordinators
  * that were restored from an old copy, so all of them may have forgotten that chains were added.
  */
-export function withKnownChains(options: ClusterOptions, heard: readonly Testimony[]): ClusterOptions {
+export function withKnownChains(options: ClusterOptions, heard: readonly ServerReport[]): ClusterOptions {
   const chainCount = heard
     .flatMap(({ configurations }) => configurations)
     .reduce((count, { chain }) => Math.max(count, Number(chain.slice(1)) + 1 || 0), options.chainCount)
@@ -88,7 +88,7 @@ export function withKnownChains(options: ClusterOptions, heard: readonly Testimo
     : { ...options, chainCount, revision: (options.revision ?? 0) + 1 }
 }
 
-function doubtsAbout({ chain, epoch, members }: ChainConfig, heard: readonly Testimony[]): string[] {
+function doubtsAbout({ chain, epoch, members }: ChainConfig, heard: readonly ServerReport[]): string[] {
   const doubts: string[] = []
   for (const { server } of members) {
     const one = heard.find((other) => other.server === server)

@@ -8,7 +8,7 @@ import {
   turned,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isBalancing, turnBackoffNote, whyHeadStays } from './balance.ts'
+import { isBalancing, rotationBackoffNote, whyHeadStays } from './balance.ts'
 import {
   type ChainCase,
   type Change,
@@ -58,7 +58,7 @@ export function moveHead(chain: ChainCase): Change | null {
       ? `${next} is the head of ${config.chain}`
       : whyNotHead(view, config, next)
   if (refusal !== null) chain.endMove(refusal)
-  else if (state.turnBackoffs.has(config.chain)) chain.wait(turnBackoffNote(config.chain, state))
+  else if (state.rotationBackoffs.has(config.chain)) chain.wait(rotationBackoffNote(config.chain, state))
   else return { step: 'yield', reason: `${next} is to be the head of ${config.chain}` }
   return null
 }
@@ -67,7 +67,7 @@ export function moveHead(chain: ChainCase): Change | null {
  * Makes the head the tail once it has yielded. All members must have heard that it yields, so that none of
  * them misses a turn and sees two turns at once. Every other change ends the yielding, too.
  */
-export function turnChain(chain: ChainCase): Change | null {
+export function rotateChain(chain: ChainCase): Change | null {
   const { config, state, view } = chain
   const [head, next] = config.members
   if (!config.yielding || head === undefined) return null
@@ -77,7 +77,7 @@ export function turnChain(chain: ChainCase): Change | null {
     return { step: 'turn', members: turned(config.members), reason }
   }
   if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs) {
-    state.turnBackoffs.set(config.chain, view.nowMs + state.limits.turnBackoffMs)
+    state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
     const why = haveHeard ? 'it did not yield in time' : 'not all members have reported in time'
     return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
   }

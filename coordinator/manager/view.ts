@@ -9,7 +9,7 @@ import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
  */
 export interface ResetOrder {
   readonly server: ServerId
-  /** The life that the operator looked at; null = whichever is registered. */
+  /** The incarnation that the operator looked at; null = whichever is registered. */
   readonly incarnation: Incarnation | null
 }
 
@@ -53,8 +53,8 @@ export interface ChainView {
 
 /**
  * The cluster as the manager sees it. The servers are never older than the configurations: a member whose
- * life is not registered *now* was registered when it was admitted, so its session has ended since, and a
- * life that has ended never comes back. The other way round, a server that was admitted a moment ago would
+ * incarnation is not registered *now* was registered when it was admitted, so its session has ended since, and a
+ * incarnation that has ended never comes back. The other way round, a server that was admitted a moment ago would
  * look dead.
  */
 export interface ManagerView {
@@ -169,7 +169,7 @@ export interface PlannerState {
   /** Since when each chain has had a head that is to yield. */
   readonly yieldingSinceMs: Map<ChainId, number>
   /** Until when each chain that has failed to turn does not try again. */
-  readonly turnBackoffs: Map<ChainId, number>
+  readonly rotationBackoffs: Map<ChainId, number>
 }
 
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
@@ -183,7 +183,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   demotions: new Map(),
   releases: new Map(),
   yieldingSinceMs: new Map(),
-  turnBackoffs: new Map(),
+  rotationBackoffs: new Map(),
 })
 
 export const isDraining = (view: ManagerView, server: ServerId) =>
@@ -207,7 +207,7 @@ export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
 
-/** Whether a member's session lives, and it is still the life that was admitted. */
+/** Whether a member's session lives, and it is still the incarnation that was admitted. */
 export const isLive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
@@ -223,7 +223,7 @@ export const isOutdated = ({ servers, chains }: ManagerView): boolean =>
     [...chains].some(([chain, { config }]) => config !== null && newestSeen(server, chain) > config.epoch),
   )
 
-/** Returns the report of this life about this epoch. Every other report is void (trap 14). */
+/** Returns the report of this incarnation about this epoch. Every other report is void (trap 14). */
 export const validReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,

@@ -1,13 +1,13 @@
 /**
  * Everything that a coordinator process consists of: the member itself, a manager that may be elected, and
- * the http door.
+ * the http listener.
  */
 
 import type { Logger } from 'pino'
 import { addressText } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
-import { openHttpDoor } from '../../runtime/http/listener.ts'
+import { openHttpListener } from '../../runtime/http/listener.ts'
 import { nodeControlPorts, type SessionAccess } from '../../runtime/node-control-ports.ts'
 import { followUsers, guardOf } from '../../runtime/security/guard.ts'
 import { linkProof, noteBroker } from '../../runtime/security/link-proof.ts'
@@ -20,7 +20,7 @@ import { startManager } from '../manager-process/start-manager.ts'
 import { membersOf } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
 import { openCoordinatorDirectory } from './coordinator-directory.ts'
-import { type DoorSettings, type EnsembleMember, ownMember } from './options.ts'
+import { type EnsembleMember, type ListenerSettings, ownMember } from './options.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -30,7 +30,7 @@ interface CoordinatorProcessOptions {
   readonly httpPort: number
   readonly clusterName: string
   readonly transport: string
-  readonly limits?: DoorSettings
+  readonly limits?: ListenerSettings
   /**
    * Client addresses of the ensemble that this member joins; null: it founds one, or belongs to it already.
    */
@@ -44,7 +44,7 @@ interface CoordinatorProcessOptions {
    * the new one. Default: null.
    */
   readonly formerSecret?: ClusterSecret | null
-  /** Null: all doors and links are unencrypted. Default: null. */
+  /** Null: all listeners and links are unencrypted. Default: null. */
   readonly tls?: TlsFiles | null
   readonly logger: Logger
 }
@@ -93,7 +93,7 @@ export async function startCoordinatorProcess(
       ? null
       : startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
   const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
-  const http = await openHttpDoor({
+  const http = await openHttpListener({
     host: options.httpHost,
     port: options.httpPort,
     logins: guard.logins,
@@ -118,7 +118,7 @@ export async function startCoordinatorProcess(
   }
 }
 
-/** Tells the http door what to answer about this process. */
+/** Tells the http listener what to answer about this process. */
 function httpAnswers(parts: {
   readonly member: Coordinator
   readonly manager: Manager | null

@@ -14,14 +14,14 @@ import { openServerTransport } from '../../transport/open-server.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
 import { newestOf } from '../raft/membership.ts'
-import { DoorListener } from '../zookeeper/listener.ts'
+import { ListenerListener } from '../zookeeper/listener.ts'
 import { raftWalOf } from './coordinator-directory.ts'
 import { CoordinatorMember } from './member.ts'
 import { addressesOf } from './member-addresses.ts'
 import type { MemberPorts, PeerPort } from './member-ports.ts'
 import { type CoordinatorOptions, ownMember } from './options.ts'
 import { PeerLinks } from './peer-links.ts'
-import { decodeBody } from './peer-messages.ts'
+import { decodePayload } from './peer-messages.ts'
 import { processFactsOf } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SECRETS } from './secrets.ts'
@@ -74,7 +74,7 @@ class MemberHost implements Coordinator {
   #wal: Wal | null = null
   #transport: Transport | null = null
   #links: PeerLinks | null = null
-  #listener: DoorListener | null = null
+  #listener: ListenerListener | null = null
   #clientAddress: Address | null = null
   #peerAddress: Address | null = null
   /** The snapshot that is being written. */
@@ -105,7 +105,7 @@ class MemberHost implements Coordinator {
   }
 
   get operationTimes(): ReadonlyMap<string, LatencyHistogram> {
-    return this.#member?.door.traffic.byOperation ?? new Map()
+    return this.#member?.listener.traffic.byOperation ?? new Map()
   }
 
   status(): CoordinatorStatus {
@@ -120,7 +120,7 @@ class MemberHost implements Coordinator {
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
     await this.#openPeers(member)
-    const listener = new DoorListener(member.door, logger, tls)
+    const listener = new ListenerListener(member.listener, logger, tls)
     this.#listener = listener
     this.#clientAddress = await listener.listen(clientListen ?? { host: own.host, port: own.clientPort })
     member.start()
@@ -170,9 +170,9 @@ class MemberHost implements Coordinator {
       // Users of the store have no business at this port.
       ...(proof === undefined && secure?.mutual && { certificates: new Certificates(null) }),
       events: {
-        onBody: (from, body, { member: isMember }) => {
+        onPayload: (from, payload, { member: isMember }) => {
           if (!isMember) throw new FrameError('it is no process of this cluster')
-          member.onBody(asMemberId(from), decodeBody(body))
+          member.onPayload(asMemberId(from), decodePayload(payload))
         },
         onDown: (peer) => member.onLinkLost(asMemberId(peer)),
         onProtocolError: closedLines(logger, 'peer connection closed: not our protocol, or nobody of ours'),
@@ -191,7 +191,7 @@ class MemberHost implements Coordinator {
     return {
       timers: nodeTimers,
       wallMs: () => Date.now(),
-      atTurnEnd: (run) => void setImmediate(run),
+      atIterationEnd: (run) => void setImmediate(run),
       rng: { next: () => Math.random() },
       secrets: SECRETS,
       identity: data,

@@ -50,8 +50,8 @@ export class LeaderDuties {
     forwarder.reap(overduePaths(machine.tree, ports.wallMs(), LIMITS.reapedPerCheckMax))
   }
 
-  /** Runs after the sockets have been read: a session that was heard in this turn is not taken for silent. */
-  onTurnEnd(nowMs: number): void {
+  /** Runs after the sockets have been read: a session that was heard in this iteration is not taken for silent. */
+  onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
       this.#expiryDue = false
       this.#parts.forwarder.expire(this.#parts.sessions.expired(nowMs))

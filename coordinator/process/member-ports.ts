@@ -7,7 +7,7 @@ import type { SnapshotMeta } from '../raft/entry.ts'
 import type { Rng } from '../raft/events.ts'
 import type { MemberId } from '../raft/ids.ts'
 import type { MemberRow } from '../raft/membership.ts'
-import type { ProcessFacts } from '../zookeeper/server-sight.ts'
+import type { ProcessFacts } from '../zookeeper/server-view.ts'
 import type { Secrets } from './ensemble.ts'
 import type { PeerMessage } from './peer-messages.ts'
 import type { SnapshotStore } from './raft-host.ts'
@@ -19,7 +19,7 @@ export interface MemberPorts {
   /** Wall clock, for the times of znodes. */
   wallMs(): number
   /** Calls `run` once, when everything that has arrived by now has been handled. */
-  atTurnEnd(run: () => void): void
+  atIterationEnd(run: () => void): void
   readonly rng: Rng
   readonly secrets: Secrets
   readonly identity: Pick<DataDirectory, 'clusterId' | 'adoptCluster' | 'nextIncarnation'>
@@ -51,5 +51,5 @@ export interface Recovered {
   readonly storage: RaftStorage
   readonly stored: StoredRaft
   /** The newest snapshot; null if there is none. */
-  readonly snapshot: { readonly meta: SnapshotMeta; readonly body: Uint8Array } | null
+  readonly snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array } | null
 }

@@ -1,10 +1,10 @@
 /**
  * One member of the coordinator ensemble (ARCHITECTURE §7), without the process that it runs in: the Raft
- * core, the znode tree, the clients' sessions and the ZooKeeper door. Files, sockets and clocks are ports, so
+ * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are ports, so
  * that the simulator runs this very code.
  *
- * Everything that arrives in one turn of the event loop is fed to the cores. When the turn ends, the leader
- * proposes what has come together, each peer gets one body, each client one write, and the log one append.
+ * Everything that arrives in one iteration of the event loop is fed to the cores. When the turn ends, the leader
+ * proposes what has come together, each peer gets one payload, each client one write, and the log one append.
  */
 
 import { FrameError } from '../../protocol/frame.ts'
@@ -22,22 +22,22 @@ import type { QueueEvent, QueueOutbox } from '../znodes/queue-events.ts'
 import { RequestQueue } from '../znodes/request-queue.ts'
 import { memoryOf, type ZnodeTree } from '../znodes/tree.ts'
 import { WatchTable } from '../znodes/watches.ts'
-import { NO_PROCESS_FACTS } from '../zookeeper/server-sight.ts'
-import { type DoorServices, ZookeeperDoor } from '../zookeeper/service.ts'
+import { NO_PROCESS_FACTS } from '../zookeeper/server-view.ts'
+import { type ListenerServices, ZookeeperListener } from '../zookeeper/service.ts'
 import { ConnectionNumbers } from './connection-numbers.ts'
-import { doorLimits } from './door-limits.ts'
 import type { Ensemble } from './ensemble.ts'
 import { Forwarder, type ForwarderServices } from './forwarder.ts'
 import { handOver } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
+import { listenerLimits } from './listener-limits.ts'
 import type { MemberPorts, Recovered } from './member-ports.ts'
 import { type MemberSettings, memberNumberOf } from './options.ts'
-import type { PeerBody, PeerMessage } from './peer-messages.ts'
+import type { PeerMessage, PeerPayload } from './peer-messages.ts'
 import { RaftHost, type RaftUser } from './raft-host.ts'
 import { SessionKeeper } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { StateMachine } from './state-machine.ts'
-import { type CoordinatorStatus, factsIn, type Sight, statusIn } from './status.ts'
+import { type CoordinatorStatus, factsIn, statusIn, type View } from './status.ts'
 
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
@@ -46,7 +46,7 @@ const HEARD_MS = 100
 
 export class CoordinatorMember {
   /** Takes the sockets of clients. */
-  readonly door: ZookeeperDoor
+  readonly listener: ZookeeperListener
   readonly #settings: MemberSettings
   readonly #ports: MemberPorts
   readonly #self: MemberId
@@ -64,8 +64,8 @@ export class CoordinatorMember {
   #wasFull = false
   readonly #startedMs: number
   #elections = 0
-  #turnEnds = false
-  /** The end of the turn has begun. Messages to peers leave with it, and need no turn of their own. */
+  #iterationEnds = false
+  /** The end of the iteration has begun. Messages to peers leave with it, and need no turn of their own. */
   #endsTurn = false
   #leader: MemberId | null = null
   /**
@@ -98,11 +98,11 @@ export class CoordinatorMember {
       out: this.#queueOutbox,
       watches: this.#watches,
     })
-    this.door = new ZookeeperDoor({
-      limits: doorLimits(settings),
+    this.listener = new ZookeeperListener({
+      limits: listenerLimits(settings),
       ports,
       logger: ports.logger,
-      services: this.#doorServices,
+      services: this.#listenerServices,
     })
     this.#raftHost = new RaftHost({
       self: this.#self,
@@ -145,8 +145,8 @@ export class CoordinatorMember {
 
   // What arrives.
 
-  /** @throws {FrameError} the body comes from a process that is no peer of ours, or is malformed. */
-  onBody(from: MemberId, { ensembleId, messages }: PeerBody): void {
+  /** @throws {FrameError} the payload comes from a process that is no peer of ours, or is malformed. */
+  onPayload(from: MemberId, { ensembleId, messages }: PeerPayload): void {
     if (this.#stopped) return
     const isMember = this.#knows(from)
     // A log of another ensemble could win an election here.
@@ -229,30 +229,30 @@ export class CoordinatorMember {
     this.#queue.step({ type: 'stop-serving' })
   }
 
-  // The end of the turn.
+  // The end of the iteration.
 
   #touched(): void {
-    if (this.#turnEnds) return
-    this.#turnEnds = true
-    this.#ports.atTurnEnd(this.#onTurnEnd)
+    if (this.#iterationEnds) return
+    this.#iterationEnds = true
+    this.#ports.atIterationEnd(this.#onIterationEnd)
   }
 
-  readonly #onTurnEnd = (): void => {
-    this.#turnEnds = false
-    this.#endTurn()
+  readonly #onIterationEnd = (): void => {
+    this.#iterationEnds = false
+    this.#endIteration()
   }
 
-  #endTurn(): void {
+  #endIteration(): void {
     if (this.#stopped) return
     this.#endsTurn = true
-    this.#duties.onTurnEnd(this.#nowMs)
+    this.#duties.onIterationEnd(this.#nowMs)
     this.#raftHost.propose(this.#forwarder.takeProposals())
-    this.#raftHost.endTurn()
+    this.#raftHost.endIteration()
     this.#snapshots.takeIfDue()
     this.#learnMembers()
     this.#endsTurn = false
     for (const peer of this.#ports.peers.flush()) this.onLinkLost(peer)
-    this.door.flush()
+    this.listener.flush()
   }
 
   /** A configuration counts as soon as it is in the log: so do its addresses. */
@@ -331,7 +331,8 @@ export class CoordinatorMember {
     const { op, owner } = command
     if (op.type !== 'reconfig' || owner === null) return command
     const { trusted, superDigest } = this.#settings
-    const mayAsk = trusted === undefined && superDigest === undefined && this.door.isLocal(owner.connection)
+    const mayAsk =
+      trusted === undefined && superDigest === undefined && this.listener.isLocal(owner.connection)
     return mayAsk ? { ...command, identities: null } : command
   }
 
@@ -348,7 +349,7 @@ export class CoordinatorMember {
     sendCommand: (leader, command) => this.#ports.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) => this.#ports.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessions.heard(session, this.#nowMs),
-    closeClient: (connection) => this.door.drop(connection),
+    closeClient: (connection) => this.listener.drop(connection),
     touched: () => this.#touched(),
     wallMs: () => this.#ports.wallMs(),
   }
@@ -356,19 +357,20 @@ export class CoordinatorMember {
   readonly #queueOutbox: QueueOutbox = {
     forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
     askReadIndex: (token) => this.#raftHost.askRead(asReadId(token)),
-    connected: (connection, session, timeoutMs) => this.door.connected(connection, session, timeoutMs),
-    refused: (connection) => this.door.refused(connection),
-    reply: (connection, xid, zxid, err, response) => this.door.reply(connection, xid, zxid, err, response),
-    notify: (connection, event) => this.door.notify(connection, event),
-    pause: (connection) => this.door.pause(connection),
-    resume: (connection) => this.door.resume(connection),
+    connected: (connection, session, timeoutMs) => this.listener.connected(connection, session, timeoutMs),
+    refused: (connection) => this.listener.refused(connection),
+    reply: (connection, xid, zxid, err, response) =>
+      this.listener.reply(connection, xid, zxid, err, response),
+    notify: (connection, event) => this.listener.notify(connection, event),
+    pause: (connection) => this.listener.pause(connection),
+    resume: (connection) => this.listener.resume(connection),
     close: (connection) => {
       this.#forwarder.drop(connection)
-      this.door.close(connection)
+      this.listener.close(connection)
     },
   }
 
-  readonly #doorServices: DoorServices = {
+  readonly #listenerServices: ListenerServices = {
     step: (event: QueueEvent) => {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
@@ -383,8 +385,8 @@ export class CoordinatorMember {
     nextConnection: () => this.#nextConnection(),
     passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
     isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
-    sight: () => ({
-      facts: factsIn(this.#sight),
+    view: () => ({
+      facts: factsIn(this.#view),
       processFacts: this.#ports.processFacts ?? NO_PROCESS_FACTS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
@@ -448,12 +450,12 @@ export class CoordinatorMember {
     return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
   }
 
-  get #sight(): Sight {
+  get #view(): View {
     return {
       raft: this.raft,
       machine: this.#machine,
       watches: this.#watches,
-      door: this.door,
+      listener: this.listener,
       elections: this.#elections,
       upMs: this.#nowMs - this.#startedMs,
       serving: this.isServing,
@@ -462,7 +464,7 @@ export class CoordinatorMember {
   }
 
   status(): CoordinatorStatus {
-    return statusIn(this.#sight)
+    return statusIn(this.#view)
   }
 
   // The end.
@@ -493,6 +495,6 @@ export class CoordinatorMember {
     this.#ticker?.cancel()
     this.#raftHost.stop()
     this.#snapshots.stop()
-    this.door.stop()
+    this.listener.stop()
   }
 }

@@ -1,14 +1,14 @@
 /** The metrics of a coordinator. docs/OPERATIONS.md says for each what to do when it is bad. */
 
 import type { LatencyHistogram } from '../../runtime/latency.ts'
-import { CERTIFICATE_FAMILIES, type CertificateSight } from '../../runtime/metrics/certificate-metrics.ts'
+import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
 import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
 import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
 import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { MANAGER_FAMILIES, type ManagerSight } from '../manager-process/metrics.ts'
+import { MANAGER_FAMILIES, type ManagerView } from '../manager-process/metrics.ts'
 import type { CoordinatorStatus } from './status.ts'
 
-export interface CoordinatorSight extends ManagerSight, CertificateSight {
+export interface CoordinatorView extends ManagerView, CertificateView {
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
@@ -17,7 +17,7 @@ export interface CoordinatorSight extends ManagerSight, CertificateSight {
   readonly disk: DiskSpace | null
 }
 
-export const coordinatorMetrics = (look: () => CoordinatorSight): MetricPage<CoordinatorSight> =>
+export const coordinatorMetrics = (look: () => CoordinatorView): MetricPage<CoordinatorView> =>
   new MetricPage([...MEMBER, ...CERTIFICATE_FAMILIES, ...RAFT, ...MANAGER_FAMILIES], look)
 
 type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
@@ -25,15 +25,15 @@ type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? 
 /** Reads a number of the coordinator's status. */
 const the =
   (name: NumberIn<CoordinatorStatus>) =>
-  ({ status }: CoordinatorSight): number =>
+  ({ status }: CoordinatorView): number =>
     status[name]
 
-const MEMBER: readonly Family<CoordinatorSight>[] = [
+const MEMBER: readonly Family<CoordinatorView>[] = [
   gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
     status.failure === null ? 1 : 0,
   ),
-  ...diskFamilies<CoordinatorSight>(({ disk }) => disk),
+  ...diskFamilies<CoordinatorView>(({ disk }) => disk),
   {
     type: 'histogram',
     name: 'catenary_coordinator_request_seconds',
@@ -56,7 +56,7 @@ const MEMBER: readonly Family<CoordinatorSight>[] = [
   gauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
 ]
 
-const RAFT: readonly Family<CoordinatorSight>[] = [
+const RAFT: readonly Family<CoordinatorView>[] = [
   gauge('catenary_raft_term', 'Raft’s term', the('term')),
   gauge(
     'catenary_raft_role',

@@ -1,12 +1,12 @@
 /**
- * Looks a msgpack body over before it is unpacked. The unpacker makes room for as many items as a header
+ * Looks a msgpack payload over before it is unpacked. The unpacker makes room for as many items as a header
  * claims, and follows arrays within arrays by recursion: a few bytes from anybody would cost gigabytes or the
  * stack.
  */
 import { FrameError } from '../../protocol/frame.ts'
-import { BODY_ITEMS_MAX } from '../../protocol/limits.ts'
+import { PAYLOAD_ITEMS_MAX } from '../../protocol/limits.ts'
 
-/** Bodies have arrays of messages, of fields, of entries, of their parts: four, and one to spare. */
+/** Payloads have arrays of messages, of fields, of entries, of their parts: four, and one to spare. */
 const DEPTH_MAX = 5
 
 /** Number of bytes behind the first byte of a value that is no array, or number of the bytes that tell it. */
@@ -29,14 +29,14 @@ const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
  * @throws {FrameError} it is not exactly one value of a kind that coordinators send, or its arrays claim more
  * than is there.
  */
-export function checkShape(body: Uint8Array): void {
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+export function checkShape(payload: Uint8Array): void {
+  const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   /** Number of items still to come, for each open array. */
   const open: number[] = []
   let items = 0
   let at = 0
   const lengthAt = (bytes: number): number => {
-    if (at + bytes > body.length) throw cut()
+    if (at + bytes > payload.length) throw cut()
     const length = bytes === 1 ? view.getUint8(at) : bytes === 2 ? view.getUint16(at) : view.getUint32(at)
     at += bytes
     return length
@@ -50,13 +50,13 @@ export function checkShape(body: Uint8Array): void {
       at += bytes
     } else {
       items += count
-      if (count > body.length - at || items > BODY_ITEMS_MAX) throw new FrameError('an array that long')
+      if (count > payload.length - at || items > PAYLOAD_ITEMS_MAX) throw new FrameError('an array that long')
       if (open.push(count) > DEPTH_MAX) throw new FrameError('arrays within arrays')
     }
-    if (at > body.length) throw cut()
+    if (at > payload.length) throw cut()
     while (open.at(-1) === 0) open.pop()
   } while (open.length > 0)
-  if (at !== body.length) throw new FrameError('a body has bytes after its end')
+  if (at !== payload.length) throw new FrameError('a payload has bytes after its end')
 }
 
 /** Null: the value is no array. */
@@ -74,4 +74,4 @@ function skipped(first: number, lengthAt: (bytes: number) => number): number {
   return 'bytes' in rest ? rest.bytes : lengthAt(rest.lengthBytes)
 }
 
-const cut = () => new FrameError('a body is cut short')
+const cut = () => new FrameError('a payload is cut short')

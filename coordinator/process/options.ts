@@ -87,8 +87,8 @@ export interface MemberSettings {
   readonly heldBytesMax?: number
 }
 
-/** The settings that concern the ZooKeeper door. */
-export type DoorSettings = Pick<
+/** The settings that concern the ZooKeeper listener. */
+export type ListenerSettings = Pick<
   MemberSettings,
   | 'zookeeperTickMs'
   | 'minSessionTimeoutMs'

@@ -1,5 +1,5 @@
 /**
- * Collects what a turn has to say to each peer: one body when the turn ends, or more where it would get too
+ * Collects what a turn has to say to each peer: one payload when the turn ends, or more where it would get too
  * long.
  */
 
@@ -7,12 +7,12 @@ import type { Transport } from '../../protocol/transport.ts'
 import { entryBytes } from '../raft/entry.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
-import { encodeBody, type PeerMessage, toWireArray } from './peer-messages.ts'
+import { encodePayload, type PeerMessage, toWireArray } from './peer-messages.ts'
 
 /** Far below what the transport refuses, even with one largest message more. */
-const BODY_BYTES = 4 * 1024 * 1024
+const PAYLOAD_BYTES = 4 * 1024 * 1024
 
-interface Pile {
+interface Batch {
   arrays: unknown[][]
   bytes: number
 }
@@ -20,8 +20,8 @@ interface Pile {
 export class PeerLinks {
   readonly #transport: Transport
   readonly #ensembleId: () => string
-  readonly #piles = new Map<MemberId, Pile>()
-  /** Peers for whom a body was dropped at once, because their link is down. */
+  readonly #batches = new Map<MemberId, Batch>()
+  /** Peers for whom a payload was dropped at once, because their link is down. */
   readonly #refused = new Set<MemberId>()
 
   constructor(transport: Transport, ensembleId: () => string) {
@@ -30,30 +30,30 @@ export class PeerLinks {
   }
 
   send(to: MemberId, message: PeerMessage): void {
-    let pile = this.#piles.get(to)
-    if (pile === undefined) {
-      pile = { arrays: [], bytes: 0 }
-      this.#piles.set(to, pile)
+    let batch = this.#batches.get(to)
+    if (batch === undefined) {
+      batch = { arrays: [], bytes: 0 }
+      this.#batches.set(to, batch)
     }
-    pile.arrays.push(toWireArray(message))
-    pile.bytes += bytesOf(message)
-    if (pile.bytes >= BODY_BYTES) this.#sendPile(to, pile)
+    batch.arrays.push(toWireArray(message))
+    batch.bytes += bytesOf(message)
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendBatch(to, batch)
   }
 
   /** @returns the peers whose messages since the last flush are lost. */
   flush(): MemberId[] {
-    for (const [to, pile] of this.#piles) if (pile.arrays.length > 0) this.#sendPile(to, pile)
+    for (const [to, batch] of this.#batches) if (batch.arrays.length > 0) this.#sendBatch(to, batch)
     this.#transport.flush()
     const refused = [...this.#refused]
     this.#refused.clear()
     return refused
   }
 
-  #sendPile(to: MemberId, pile: Pile): void {
-    if (!this.#transport.send(to, encodeBody(this.#ensembleId(), pile.arrays)))
+  #sendBatch(to: MemberId, batch: Batch): void {
+    if (!this.#transport.send(to, encodePayload(this.#ensembleId(), batch.arrays)))
       this.#refused.add(asMemberId(to))
-    pile.arrays = []
-    pile.bytes = 0
+    batch.arrays = []
+    batch.bytes = 0
   }
 }
 

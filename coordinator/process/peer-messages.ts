@@ -1,4 +1,4 @@
-/** Bodies between coordinators: the messages of Raft, and those that serve clients. */
+/** Payloads between coordinators: the messages of Raft, and those that serve clients. */
 import { Packr } from 'msgpackr'
 import { FrameError } from '../../protocol/frame.ts'
 import { fromWire, type RaftMessage, toWire } from '../raft/messages.ts'
@@ -35,29 +35,29 @@ export function toWireArray(message: PeerMessage): unknown[] {
   }
 }
 
-/** The messages of one turn for one peer. */
-export interface PeerBody {
+/** The messages of one iteration for one peer. */
+export interface PeerPayload {
   /** Empty: the member has not learnt it yet. A member of another ensemble must be ignored entirely. */
   readonly ensembleId: string
   readonly messages: readonly PeerMessage[]
 }
 
-export const encodeBody = (ensembleId: string, arrays: readonly (readonly unknown[])[]): Uint8Array =>
+export const encodePayload = (ensembleId: string, arrays: readonly (readonly unknown[])[]): Uint8Array =>
   packr.pack([ensembleId, ...arrays])
 
-/** @throws {FrameError} not a body of a coordinator. */
-export function decodeBody(body: Uint8Array): PeerBody {
+/** @throws {FrameError} not a payload of a coordinator. */
+export function decodePayload(payload: Uint8Array): PeerPayload {
   // msgpackr copies bytes in the class of their source, and the code behind this expects plain bytes.
-  const source = new Uint8Array(body.buffer, body.byteOffset, body.byteLength)
+  const source = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
   checkShape(source)
   let arrays: unknown
   try {
     arrays = packr.unpack(source)
   } catch (cause) {
-    throw new FrameError('not a msgpack body', { cause })
+    throw new FrameError('not a msgpack payload', { cause })
   }
   const [ensembleId, ...rest] = Array.isArray(arrays) ? arrays : []
-  if (typeof ensembleId !== 'string') throw new FrameError('a body is an array that begins with a name')
+  if (typeof ensembleId !== 'string') throw new FrameError('a payload is an array that begins with a name')
   return { ensembleId, messages: rest.map(fromWireArray) }
 }
 

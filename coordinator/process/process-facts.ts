@@ -7,8 +7,8 @@ import { hostText } from '../../protocol/address.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { electionPortBeside } from '../znodes/ensemble-rows.ts'
-import type { Pairs, ProcessFacts } from '../zookeeper/server-sight.ts'
-import { doorLimits } from './door-limits.ts'
+import type { Pairs, ProcessFacts } from '../zookeeper/server-view.ts'
+import { listenerLimits } from './listener-limits.ts'
 import { type CoordinatorOptions, memberNumberOf, ownMember } from './options.ts'
 
 export function processFactsOf(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
@@ -44,7 +44,7 @@ function fileDescriptors(): { readonly open: number; readonly max: number } | nu
 }
 
 function configurationOf(options: CoordinatorOptions, clientPort: number): Pairs {
-  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = doorLimits(options)
+  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = listenerLimits(options)
   const { path } = options.data
   return [
     ['clientPort', clientPort],

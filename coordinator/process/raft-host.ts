@@ -43,11 +43,11 @@ export interface SnapshotStore {
 
 /** The user of the host. It may call nothing of the host from inside these methods. */
 export interface RaftUser {
-  /** The user sends the message at the end of a turn. */
+  /** The user sends the message at the end of an iteration. */
   send(to: MemberId, message: RaftMessage): void
   commit(entries: readonly LogEntry[]): void
   /** A leader's snapshot replaces the state. */
-  restore(snapshot: { readonly meta: SnapshotMeta; readonly body: Uint8Array }): void
+  restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
   /** The leader, which is this member, has given the proposal a place in its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   rejected(id: ProposalId, reason: RejectReason): void
@@ -56,7 +56,7 @@ export interface RaftUser {
   /** No leader has confirmed the read. It may be asked for again at the next tick. */
   readRefused(id: ReadId): void
   roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
-  /** The host has work for the end of the turn. */
+  /** The host has work for the end of the iteration. */
   touched(): void
   /** The disk cannot be trusted. The host does nothing more. */
   failed(error: Error): void
@@ -133,7 +133,7 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one turn share one
+   * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one iteration share one
    * question.
    */
   askRead(id: ReadId): void {
@@ -149,7 +149,7 @@ export class RaftHost implements RaftOutbox {
   }
 
   /** Does what the turn has left for its end. */
-  endTurn(): void {
+  endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {
       const read = this.#trying(() => this.#snapshots.read(part))
@@ -192,9 +192,9 @@ export class RaftHost implements RaftOutbox {
 
   /** The snapshot is on the disk before the log is dropped. A crash between the two is harmless. */
   installSnapshot(part: SnapshotPart, write: WriteId): void {
-    const body = this.#stage(part)
-    if (body === null) return
-    this.#user.restore({ meta: part.meta, body })
+    const payload = this.#stage(part)
+    if (payload === null) return
+    this.#user.restore({ meta: part.meta, payload })
     this.#storage.installed(write, part.meta)
   }
 

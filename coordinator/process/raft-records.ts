@@ -26,7 +26,7 @@ export const RECORD_TYPES = {
   compacted: 5,
 } as const satisfies Record<RaftRecord['type'], number>
 
-export function encodeRecordBody(record: RaftRecord): Uint8Array {
+export function encodeRecordPayload(record: RaftRecord): Uint8Array {
   switch (record.type) {
     case 'hard-state':
       return twoNumbers(record.hardState.term, 0, encoder.encode(record.hardState.votedFor ?? ''))
@@ -48,11 +48,11 @@ export function encodeRecordBody(record: RaftRecord): Uint8Array {
 }
 
 /** @returns null where the bytes are no such record. */
-export function decodeRecord(type: number, body: Uint8Array): RaftRecord | null {
-  if (body.length < NUMBERS_BYTES) return null
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+export function decodeRecord(type: number, payload: Uint8Array): RaftRecord | null {
+  if (payload.length < NUMBERS_BYTES) return null
+  const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const [first, second] = [view.getFloat64(0), view.getFloat64(8)]
-  const rest = body.subarray(NUMBERS_BYTES)
+  const rest = payload.subarray(NUMBERS_BYTES)
   const meta: SnapshotMeta = { lastIndex: asLogIndex(first), lastTerm: asTerm(second) }
   switch (type) {
     case RECORD_TYPES['hard-state']: {

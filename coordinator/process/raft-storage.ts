@@ -6,13 +6,13 @@ import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type { HardState, PersistRecord } from '../raft/events.ts'
 import type { LogIndex, WriteId } from '../raft/ids.ts'
 import { EMPTY_HARD_STATE, EMPTY_SNAPSHOT } from '../raft/state.ts'
-import { decodeRecord, encodeRecordBody, type RaftRecord, RECORD_TYPES } from './raft-records.ts'
+import { decodeRecord, encodeRecordPayload, type RaftRecord, RECORD_TYPES } from './raft-records.ts'
 
 /** The write-ahead log, as the storage uses it. Positions are consecutive. */
 export interface RecordLog {
   readonly lastPosition: number
   /** @returns the record's position. Never durable before this returns. */
-  append(type: number, body: Uint8Array): number
+  append(type: number, payload: Uint8Array): number
   /** Records below this position are no longer needed. */
   dropBefore(position: number): void
 }
@@ -159,7 +159,7 @@ export class RaftStorage {
   }
 
   #append(record: RaftRecord): number {
-    return this.#log.append(RECORD_TYPES[record.type], encodeRecordBody(record))
+    return this.#log.append(RECORD_TYPES[record.type], encodeRecordPayload(record))
   }
 
   #truncateMarks(from: LogIndex): void {

@@ -37,7 +37,7 @@ export class SnapshotCorruptError extends Error {
 
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta
-  readonly body: Uint8Array
+  readonly payload: Uint8Array
 }
 
 export class SnapshotFiles {
@@ -63,9 +63,9 @@ export class SnapshotFiles {
     }
     const newest = this.#list()[0]
     if (newest === undefined) return null
-    const body = verify(this.#file(newest), fs.readFileSync(this.#file(newest)), newest)
+    const payload = verify(this.#file(newest), fs.readFileSync(this.#file(newest)), newest)
     this.#newest = newest
-    return { meta: newest, body }
+    return { meta: newest, payload }
   }
 
   /** Writes a snapshot; resolves once it would survive a power cut. The parts belong to it until then. */
@@ -139,10 +139,10 @@ export class SnapshotFiles {
   /** All parts are there: makes them a snapshot like any other. @throws {SnapshotCorruptError} */
   finishStaged(meta: SnapshotMeta): Uint8Array {
     const file = join(this.#directory, STAGED)
-    const body = verify(file, fs.readFileSync(file), meta)
+    const payload = verify(file, fs.readFileSync(file), meta)
     this.#dropStaged()
     this.#publish(file, meta)
-    return body
+    return payload
   }
 
   #dropStaged(): void {
@@ -171,23 +171,23 @@ export class SnapshotFiles {
 }
 
 /**
- * header  magic(8) version(u32) lastIndex(f64) lastTerm(f64) bodyBytes(f64) sha256 of the header so far and
- * the body(32)
+ * header  magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) sha256 of the header so far and
+ * the payload(32)
  */
-function headerOf({ lastIndex, lastTerm }: SnapshotMeta, bodyBytes: number): Buffer {
+function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
   MAGIC.copy(header, 0)
   header.writeUInt32BE(FORMAT, 8)
   header.writeDoubleBE(lastIndex, 12)
   header.writeDoubleBE(lastTerm, 20)
-  header.writeDoubleBE(bodyBytes, 28)
+  header.writeDoubleBE(payloadBytes, 28)
   return header
 }
 
 const bytesIn = (parts: readonly Uint8Array[]): number =>
   parts.reduce((bytes, part) => bytes + part.length, 0)
 
-/** Begins the checksum with the header. The body follows. */
+/** Begins the checksum with the header. The payload follows. */
 const beginSum = (header: Uint8Array): Hash =>
   createHash('sha256').update(header.subarray(0, HEADER_BYTES - SUM_BYTES))
 
@@ -195,25 +195,25 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC))
     throw new SnapshotCorruptError(file, 'is no snapshot')
   const version = bytes.readUInt32BE(8)
-  const body = bytes.subarray(HEADER_BYTES)
+  const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
     // With our own number in its place the checksum is right: then the number itself is damaged.
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
     header.writeUInt32BE(FORMAT, 8)
     if (
       beginSum(header)
-        .update(body)
+        .update(payload)
         .digest()
         .equals(header.subarray(HEADER_BYTES - SUM_BYTES))
     )
       throw new SnapshotCorruptError(file, 'has a damaged format number')
     throw new FormatError(`snapshot ${file}`, version, `format ${FORMAT}`)
   }
-  if (body.length !== bytes.readDoubleBE(28)) throw new SnapshotCorruptError(file, 'has the wrong length')
-  const sum = beginSum(bytes).update(body).digest()
+  if (payload.length !== bytes.readDoubleBE(28)) throw new SnapshotCorruptError(file, 'has the wrong length')
+  const sum = beginSum(bytes).update(payload).digest()
   if (!sum.equals(bytes.subarray(HEADER_BYTES - SUM_BYTES, HEADER_BYTES)))
     throw new SnapshotCorruptError(file, 'has a wrong checksum')
   if (bytes.readDoubleBE(12) !== meta.lastIndex || bytes.readDoubleBE(20) !== meta.lastTerm)
     throw new SnapshotCorruptError(file, `is not of entry ${meta.lastIndex}`)
-  return body
+  return payload
 }

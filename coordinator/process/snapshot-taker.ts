@@ -39,7 +39,7 @@ export class SnapshotTaker {
     this.#copySlice(machine.beginSnapshot(), [])
   }
 
-  /** Copies one slice in each turn, so that clients of a large tree are served in between. */
+  /** Copies one slice in each iteration, so that clients of a large tree are served in between. */
   #copySlice(snapshot: StateSnapshot, parts: Uint8Array[]): void {
     if (this.#stopped) return
     const slice = snapshot.next()

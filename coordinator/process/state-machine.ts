@@ -168,15 +168,15 @@ export class StateMachine {
   }
 
   /** @throws {JuteError} the bytes are no state. */
-  restore({ meta, body }: { readonly meta: SnapshotMeta; readonly body: Uint8Array }): void {
-    const headerBytes = new DataView(body.buffer, body.byteOffset, body.byteLength).getUint32(0)
-    const reader = new JuteReader(body.subarray(4, 4 + headerBytes))
+  restore({ meta, payload }: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void {
+    const headerBytes = new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
+    const reader = new JuteReader(payload.subarray(4, 4 + headerBytes))
     const { format, ensembleId, secret } = readRecord(reader, HEADER)
     if (format !== FORMATS.first && format !== FORMATS.members)
       throw new JuteError(`unknown snapshot format: ${format}`)
     const stored = format === FORMATS.members ? readRecord(reader, MEMBERS) : null
     const members = decodeMembership(stored?.members ?? null)
-    const tree = restoreTree(body.subarray(4 + headerBytes))
+    const tree = restoreTree(payload.subarray(4 + headerBytes))
     invariant(
       'StateMachineSafety',
       tree.zxid === meta.lastIndex,

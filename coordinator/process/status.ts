@@ -1,11 +1,11 @@
 import { asLogIndex } from '../raft/ids.ts'
 import { type Raft, type RaftStatus, statusOf } from '../raft/state.ts'
 import type { WatchTable } from '../znodes/watches.ts'
-import type { ServerFacts } from '../zookeeper/server-sight.ts'
-import type { ZookeeperDoor } from '../zookeeper/service.ts'
+import type { ServerFacts } from '../zookeeper/server-view.ts'
+import type { ZookeeperListener } from '../zookeeper/service.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** The status of a member, for the http door and the demo. */
+/** The status of a member, for the http listener and the demo. */
 export interface CoordinatorStatus {
   readonly member: string
   readonly role: RaftStatus['role']
@@ -53,19 +53,19 @@ interface OperationLatency {
 }
 
 /** The parts of a member that its status is read from. */
-export interface Sight {
+export interface View {
   readonly raft: Raft
   readonly machine: StateMachine
   readonly watches: WatchTable
-  readonly door: ZookeeperDoor
+  readonly listener: ZookeeperListener
   readonly elections: number
   readonly upMs: number
   readonly serving: boolean
   readonly failure: Error | null
 }
 
-export function statusIn(sight: Sight): CoordinatorStatus {
-  const { raft, machine, watches, door, failure } = sight
+export function statusIn(view: View): CoordinatorStatus {
+  const { raft, machine, watches, listener, failure } = view
   const { self, role, term, leader, commit, last, snapshot, peers } = statusOf(raft)
   const { entries, bytes } = machine.sinceSnapshot
   return {
@@ -80,18 +80,18 @@ export function statusIn(sight: Sight): CoordinatorStatus {
     lastIndex: last,
     snapshotIndex: snapshot.lastIndex,
     sessions: machine.tree.sessions.size,
-    connections: door.connectionCount,
+    connections: listener.connectionCount,
     znodes: machine.tree.nodes.size,
     watches: watches.count,
     ephemerals: ephemeralCount(machine),
     dataBytes: machine.tree.dataBytes,
     logEntries: entries,
     logBytes: bytes,
-    elections: sight.elections,
-    outstanding: door.outstanding,
-    packetsReceived: door.traffic.received,
-    packetsSent: door.traffic.sent,
-    latency: latencyByOperation(door),
+    elections: view.elections,
+    outstanding: listener.outstanding,
+    packetsReceived: listener.traffic.received,
+    packetsSent: listener.traffic.sent,
+    latency: latencyByOperation(listener),
     peers: peers.map(({ member, match }) => ({ member, match, lag: last - match })),
     failure: failure?.message ?? null,
   }
@@ -105,7 +105,7 @@ function recentTerms({ log }: Raft): CoordinatorStatus['recentTerms'] {
   return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
 }
 
-function latencyByOperation({ traffic }: ZookeeperDoor): Record<string, OperationLatency> {
+function latencyByOperation({ traffic }: ZookeeperListener): Record<string, OperationLatency> {
   const rows = [...traffic.byOperation].map(([op, histogram]) => [
     op,
     {
@@ -128,7 +128,7 @@ function ephemeralCount({ tree }: StateMachine): number {
 }
 
 /** The facts for the four-letter words. */
-export function factsIn({ raft, machine, elections, upMs, serving }: Sight): ServerFacts {
+export function factsIn({ raft, machine, elections, upMs, serving }: View): ServerFacts {
   const { tree } = machine
   const { peers, commit, snapshot } = statusOf(raft)
   return {

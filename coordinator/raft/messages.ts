@@ -118,15 +118,15 @@ export interface SnapshotReply {
 export interface ReadIndexRequest {
   readonly type: 'read-index-request'
   readonly term: Term
-  /** Random number of the asker's process life: an ancient reply must not answer a batch of a later life. */
-  readonly life: number
+  /** Random number of the asker's process incarnation: an ancient reply must not answer a batch of a later incarnation. */
+  readonly incarnation: number
   readonly batch: number
 }
 
 export interface ReadIndexReply {
   readonly type: 'read-index-reply'
   readonly term: Term
-  readonly life: number
+  readonly incarnation: number
   readonly batch: number
   /** `null`: not the leader, or too many reads wait there. */
   readonly index: LogIndex | null
@@ -269,8 +269,8 @@ const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, {
     code: 8,
     fields: { term, round: count, serial: count, lastIndex: index, installed: flag, nextOffset: count },
   },
-  'read-index-request': { code: 9, fields: { term, life: count, batch: count } },
-  'read-index-reply': { code: 10, fields: { term, life: count, batch: count, index: nullableIndex } },
+  'read-index-request': { code: 9, fields: { term, incarnation: count, batch: count } },
+  'read-index-reply': { code: 10, fields: { term, incarnation: count, batch: count, index: nullableIndex } },
   'timeout-now': { code: 11, fields: { term } },
 }
 

@@ -40,13 +40,13 @@ const pendingAt = ({ reads }: Leader): number =>
 export function onReadIndexRequest(
   raft: Raft,
   from: MemberId,
-  { life, batch }: ReadIndexRequest,
+  { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
 ): void {
   if (raft.role.type !== 'leader' || pendingAt(raft.role) >= raft.limits.pendingReadsMax) {
     out.send(
       from,
-      { type: 'read-index-reply', term: raft.term, life, batch, index: null },
+      { type: 'read-index-reply', term: raft.term, incarnation, batch, index: null },
       afterAllWrites(raft),
     )
     return
@@ -55,7 +55,7 @@ export function onReadIndexRequest(
   const repeated = waiting.some(
     (other) => other.type === 'forwarded' && other.from === from && other.batch === batch,
   )
-  if (!repeated) waiting.push({ type: 'forwarded', from, life, batch })
+  if (!repeated) waiting.push({ type: 'forwarded', from, incarnation, batch })
 }
 
 /**
@@ -87,8 +87,8 @@ function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
 
 function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
-  const { life, batch } = request
-  out.send(request.from, { type: 'read-index-reply', term: raft.term, life, batch, index }, NO_WRITE)
+  const { incarnation, batch } = request
+  out.send(request.from, { type: 'read-index-reply', term: raft.term, incarnation, batch, index }, NO_WRITE)
 }
 
 /** A leader that resigns can confirm nothing. Followers that asked hear of the next leader. */
@@ -102,8 +102,8 @@ export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
 export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexReply, out: RaftOutbox): void {
   const { reads } = raft
   if (reads.asked === null || reads.asked.leader !== from) return
-  // Late, or from an earlier life of ours
-  if (reply.life !== reads.life || reply.batch !== reads.batch) return
+  // Late, or from an earlier incarnation of ours
+  if (reply.incarnation !== reads.incarnation || reply.batch !== reads.batch) return
   const { ids } = reads.asked
   reads.asked = null
   if (reply.index === null) for (const id of ids) out.readRefused(id)
@@ -134,8 +134,8 @@ export function forwardReads(raft: Raft, out: RaftOutbox): void {
 }
 
 function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
-  const { life, batch } = raft.reads
-  out.send(leader, { type: 'read-index-request', term: raft.term, life, batch }, afterAllWrites(raft))
+  const { incarnation, batch } = raft.reads
+  out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, afterAllWrites(raft))
 }
 
 /**

@@ -73,7 +73,12 @@ export interface Leader {
 /** A read index was asked for by this member's own client, or by a follower for a batch of its clients. */
 export type ReadRequest =
   | { readonly type: 'local'; readonly id: ReadId }
-  | { readonly type: 'forwarded'; readonly from: MemberId; readonly life: number; readonly batch: number }
+  | {
+      readonly type: 'forwarded'
+      readonly from: MemberId
+      readonly incarnation: number
+      readonly batch: number
+    }
 
 interface LeaderReads {
   /**
@@ -90,7 +95,7 @@ interface LeaderReads {
 
 /** Reads that a follower's clients asked for. */
 interface ForwardedReads {
-  readonly life: number
+  readonly incarnation: number
   batch: number
   waiting: ReadId[]
   asked: { readonly leader: MemberId; readonly ids: readonly ReadId[]; ticks: number } | null
@@ -159,7 +164,13 @@ export function createRaft(options: RaftOptions): Raft {
     electionElapsed: 0,
     electionTimeout: drawElectionTimeout(rng, limits),
     incoming: null,
-    reads: { life: Math.floor(rng.next() * 2 ** 48), batch: 0, waiting: [], asked: null, answered: [] },
+    reads: {
+      incarnation: Math.floor(rng.next() * 2 ** 48),
+      batch: 0,
+      waiting: [],
+      asked: null,
+      answered: [],
+    },
   }
 }
 

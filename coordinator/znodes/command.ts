@@ -40,11 +40,11 @@ export interface Command {
 export type CommandOp =
   | WriteRequest
   | ({ readonly type: 'create-session' } & RecordOf<typeof TIMEOUT>)
-  /** Moves the session to `owner`, with a timeout negotiated anew. The door has checked the password. */
+  /** Moves the session to `owner`, with a timeout negotiated anew. The listener has checked the password. */
   | ({ readonly type: 'resume-session' } & RecordOf<typeof TIMEOUT>)
   | { readonly type: 'expire-session' }
   /**
-   * Deletes a container or TTL znode if its time has come. That is judged again when the command is applied.
+   * Deletes a container or TTL znode if its time has come. That is checked again when the command is applied.
    */
   | ({ readonly type: 'reap' } & RecordOf<typeof PATH_RECORD>)
   /** The leader gives up the `reconfig` that is under way: too few of the wanted members are there. */

@@ -80,7 +80,7 @@ export function serveLocally(
     case 'sasl':
       return failure(ZK_ERRORS.AuthFailed) // we lack it; an empty token makes clients ask for ever
     case 'auth':
-      return failure(ZK_ERRORS.AuthFailed, true) // the door's affair: none comes here
+      return failure(ZK_ERRORS.AuthFailed, true) // the listener's affair: none comes here
     default:
       return unreachable(request)
   }

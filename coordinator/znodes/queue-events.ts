@@ -9,7 +9,7 @@ import type { ZnodeTree } from './tree.ts'
 /** An event, as this member sees it. `connection` numbers grow for ever, also across restarts. */
 export type QueueEvent =
   /**
-   * A ConnectRequest. The door has negotiated the timeout and checked the password of a session to resume.
+   * A ConnectRequest. The listener has negotiated the timeout and checked the password of a session to resume.
    */
   | {
       readonly type: 'connect'
@@ -23,7 +23,7 @@ export type QueueEvent =
     }
   /**
    * The client has tried to show another identity. `identities` are all that it has by now; `null`: the
-   * attempt failed. This is answered at once, before the requests that wait. Those are still judged by the
+   * attempt failed. This is answered at once, before the requests that wait. Those are still checked by the
    * identities that the client had when they came.
    */
   | {
@@ -40,7 +40,7 @@ export type QueueEvent =
       readonly request: Request
       readonly bytes: number
     }
-  /** The door could not take a packet. The refusal is sent in the packet's turn. */
+  /** The listener could not take a packet. The refusal is sent in the packet's turn. */
   | {
       readonly type: 'refuse'
       readonly connection: number

@@ -1,6 +1,6 @@
 /**
  * Deletes containers and TTL znodes whose time has come. The leader looks for them now and then; its proposal
- * is judged again when it is applied.
+ * is checked again when it is applied.
  */
 import { removeNode } from './transaction.ts'
 import type { Edit, Znode, ZnodeTree } from './tree.ts'

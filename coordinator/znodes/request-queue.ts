@@ -5,7 +5,7 @@
  * applies the next one: so a watch event leaves before any reply that reflects its change, and a read is
  * served at the very state in which the write before it left the tree.
  *
- * The queue does not know the wire, which is the door's part, nor how commands reach the leader. A command
+ * The queue does not know the wire, which is the listener's part, nor how commands reach the leader. A command
  * can get lost on that way. The state machine then ignores those behind it, by their order numbers, and the
  * queue forwards them all again.
  */
@@ -31,7 +31,7 @@ import { type WatchNotification, WatchTable } from './watches.ts'
 
 interface Pending {
   readonly xid: number
-  /** `null`: the door has refused the packet. */
+  /** `null`: the listener has refused the packet. */
   readonly request: Request | null
   readonly bytes: number
   /** The identities of the connection when the request came. */

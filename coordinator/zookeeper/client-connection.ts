@@ -5,7 +5,7 @@ import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { Id } from '../../protocol/zookeeper/records.ts'
 import type { HeldBytes } from '../../transport/held-bytes.ts'
-import { tlsSpeakerIn } from '../../transport/tls-mistakes.ts'
+import { tlsDriverIn } from '../../transport/tls-mistakes.ts'
 import type { Identities } from '../znodes/identities.ts'
 import { argumentBytes, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTraffic } from './traffic.ts'
@@ -21,7 +21,7 @@ const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 /** Time for the requests of one connection before others have their turn. */
 const TAKE_MS = 5
 
-/** The part of a `net.Socket` that the door uses. */
+/** The part of a `net.Socket` that the listener uses. */
 export interface ClientSocket {
   readonly remoteAddress?: string | undefined
   readonly remotePort?: number | undefined
@@ -39,10 +39,10 @@ export interface ClientSocket {
 }
 
 /** The parts of its process that a connection needs. */
-export interface DoorPorts {
+export interface ListenerPorts {
   readonly timers: Timers
-  /** Calls `run` after all input of this turn has been handled. */
-  atTurnEnd(run: () => void): void
+  /** Calls `run` after all input of this iteration has been handled. */
+  atIterationEnd(run: () => void): void
 }
 
 /**
@@ -58,7 +58,7 @@ export interface ConnectionEvents {
   closed(connection: ClientConnection): void
 }
 
-/** The part of a connection's ConnectRequest that the door keeps. */
+/** The part of a connection's ConnectRequest that the listener keeps. */
 interface Greeting {
   /** The connection's number within the coordinator. */
   readonly number: number
@@ -84,7 +84,7 @@ export class ClientConnection {
   timeoutMs = 0
   readonly traffic = new ConnectionTraffic()
   readonly #socket: ClientSocket
-  readonly #ports: DoorPorts
+  readonly #ports: ListenerPorts
   readonly #events: ConnectionEvents
   readonly #splitter: FrameSplitter
   readonly #held: HeldBytes
@@ -106,7 +106,7 @@ export class ClientConnection {
     readonly socket: ClientSocket
     /** Identities that are known before the client sends anything. */
     readonly shown: readonly Id[]
-    readonly ports: DoorPorts
+    readonly ports: ListenerPorts
     readonly events: ConnectionEvents
     /** Longest packet of the client. */
     readonly packetBytesMax: number
@@ -167,9 +167,9 @@ export class ClientConnection {
     return this.#splitter.heldBytes + this.#outputBytes + this.#writtenBytes
   }
 
-  /** Closes the connection in a later turn, because the caller may be in the middle of its work. */
+  /** Closes the connection in a later iteration, because the caller may be in the middle of its work. */
   giveUp(reason: string): void {
-    this.#ports.atTurnEnd(() => {
+    this.#ports.atIterationEnd(() => {
       if (!this.#ended) this.#events.malformed(this, reason)
     })
   }
@@ -183,7 +183,7 @@ export class ClientConnection {
 
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.malformed(this, (chunk === undefined ? null : tlsSpeakerIn(chunk)) ?? error.message)
+    this.#events.malformed(this, (chunk === undefined ? null : tlsDriverIn(chunk)) ?? error.message)
   }
 
   /** Reads the first four bytes, which may be a word. As a length, a word would be far too long. */
@@ -224,7 +224,7 @@ export class ClientConnection {
 
   #rest(): void {
     this.#resting = true
-    this.#ports.atTurnEnd(() => {
+    this.#ports.atIterationEnd(() => {
       this.#resting = false
       this.#goOn()
     })
@@ -242,10 +242,10 @@ export class ClientConnection {
     this.#socket.pause()
   }
 
-  /** Goes on in a later turn, because the queue has room again. */
+  /** Goes on in a later iteration, because the queue has room again. */
   resume(): void {
     this.#pausedByQueue = false
-    this.#ports.atTurnEnd(() => this.#goOn())
+    this.#ports.atIterationEnd(() => this.#goOn())
   }
 
   #goOn(): void {
@@ -257,7 +257,7 @@ export class ClientConnection {
     }
   }
 
-  /** Sends a packet together with all others of this turn. */
+  /** Sends a packet together with all others of this iteration. */
   send(packet: Uint8Array): void {
     if (this.#ended) return
     this.#output.push(packet)
@@ -265,7 +265,7 @@ export class ClientConnection {
   }
 
   /**
-   * Sends the packets of this turn. Some clients (kazoo) only wait for the socket, although OpenSSL may still
+   * Sends the packets of this iteration. Some clients (kazoo) only wait for the socket, although OpenSSL may still
    * hold a packet that came in the same TLS record as the one before. ZooKeeper therefore writes a record for
    * each packet. A record of its own for the last packet is enough: until the client has read all others, the
    * socket has something to read. So at most two writes are under way, because Node.js would join the third

@@ -2,7 +2,7 @@
  * ZooKeeper's four-letter words: questions of operators and monitors, sent as the first bytes of a
  * connection.
  */
-import type { ServerSight } from './server-sight.ts'
+import type { ServerView } from './server-view.ts'
 import {
   clientLines,
   connectionLines,
@@ -16,14 +16,14 @@ import {
   watchSummary,
 } from './word-forms.ts'
 
-/** What words can change: the counters of the door, and the trace mask, which is only stored. */
+/** What words can change: the counters of the listener, and the trace mask, which is only stored. */
 export interface WordEffects {
   resetServer(): void
   resetConnections(): void
   traceMask: bigint
 }
 
-type Answer = (sight: ServerSight, effects: WordEffects, argument: Uint8Array) => string
+type Answer = (view: ServerView, effects: WordEffects, argument: Uint8Array) => string
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 const VERSION_LINE = `Zookeeper version: ${VERSION}\n`
@@ -46,9 +46,9 @@ const ANYTIME: Readonly<Record<string, Answer>> = {
 }
 
 const WHILE_SERVING: Readonly<Record<string, Answer>> = {
-  srvr: (sight) => VERSION_LINE + serverLines(sight),
-  stat: (sight) => `${VERSION_LINE}Clients:\n${clientLines(sight)}\n${serverLines(sight)}`,
-  cons: (sight) => `${connectionLines(sight)}\n`,
+  srvr: (view) => VERSION_LINE + serverLines(view),
+  stat: (view) => `${VERSION_LINE}Clients:\n${clientLines(view)}\n${serverLines(view)}`,
+  cons: (view) => `${connectionLines(view)}\n`,
   conf: ({ processFacts }) => pairLines(processFacts.configuration()),
   mntr: monitorLines,
   dump,
@@ -89,18 +89,18 @@ export function answerTo(
   argument: Uint8Array,
   {
     allowed,
-    sight,
+    view,
     effects,
   }: {
     readonly allowed: readonly string[]
-    readonly sight: ServerSight
+    readonly view: ServerView
     readonly effects: WordEffects
   },
 ): string {
   if (!FOUR_LETTER_WORDS.includes(word) || !(allowed.includes(word) || allowed.includes('*')))
     return `${word} is not executed because it is not in the whitelist.\n`
   const anytime = ANYTIME[word]
-  if (anytime !== undefined) return anytime(sight, effects, argument)
-  if (!sight.facts.serving) return NOT_SERVING
-  return WHILE_SERVING[word]?.(sight, effects, argument) ?? ''
+  if (anytime !== undefined) return anytime(view, effects, argument)
+  if (!view.facts.serving) return NOT_SERVING
+  return WHILE_SERVING[word]?.(view, effects, argument) ?? ''
 }

@@ -1,4 +1,4 @@
-/** The sockets of the ZooKeeper door. */
+/** The sockets of the ZooKeeper listener. */
 import type { Server, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
@@ -7,18 +7,18 @@ import { MEMBER_ID } from '../../runtime/security/tree-access.ts'
 import { isMembersSocket } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
-import type { ZookeeperDoor } from './service.ts'
+import type { ZookeeperListener } from './service.ts'
 
-export class DoorListener {
-  readonly #door: ZookeeperDoor
+export class ListenerListener {
+  readonly #listener: ZookeeperListener
   readonly #logger: Logger
   readonly #server: Server
 
   /** @param tls - null: no TLS. */
-  constructor(door: ZookeeperDoor, logger: Logger, tls: NodeTls | null) {
-    this.#door = door
+  constructor(listener: ZookeeperListener, logger: Logger, tls: NodeTls | null) {
+    this.#listener = listener
     this.#logger = logger
-    // The door decides which connections get a place.
+    // The listener decides which connections get a place.
     this.#server = createSocketServer({ tls, onSocket: (socket) => this.#onSocket(socket) })
   }
 
@@ -31,7 +31,7 @@ export class DoorListener {
 
   #onSocket(socket: Socket): void {
     socket.on('error', () => {}) // `close` follows
-    const connection = this.#door.accept(socket, isMembersSocket(socket) ? [MEMBER_ID] : [])
+    const connection = this.#listener.accept(socket, isMembersSocket(socket) ? [MEMBER_ID] : [])
     if (connection === null) {
       socket.destroy()
       return
@@ -41,7 +41,7 @@ export class DoorListener {
     socket.on('close', () => connection.onClosed())
   }
 
-  /** Stops listening. Resolves when the connections, which the door closes, are gone. */
+  /** Stops listening. Resolves when the connections, which the listener closes, are gone. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.close(() => resolve())

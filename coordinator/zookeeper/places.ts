@@ -1,5 +1,5 @@
 /**
- * Places for connections at the ZooKeeper door. Strangers have a limited number of them. Connections of the
+ * Places for connections at the ZooKeeper listener. Strangers have a limited number of them. Connections of the
  * cluster need none: otherwise strangers at a server's address could take all places of this address, and its
  * session would expire.
  * No connection has shown anything when it begins. If all places are taken, it is *on trial*: it has a moment

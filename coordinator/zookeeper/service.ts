@@ -1,5 +1,5 @@
 /**
- * The ZooKeeper door, between the clients' connections and the request queue of this coordinator. It knows
+ * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It knows
  * the wire format and the limits of a connection, but not what requests mean. `listener.ts` has the sockets.
  */
 
@@ -32,15 +32,15 @@ import {
   ClientConnection,
   type ClientSocket,
   type ConnectionEvents,
-  type DoorPorts,
+  type ListenerPorts,
 } from './client-connection.ts'
 import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
 import { ConnectionPlaces } from './places.ts'
-import type { ServerSight } from './server-sight.ts'
-import { DoorTraffic } from './traffic.ts'
+import type { ServerView } from './server-view.ts'
+import { ListenerTraffic } from './traffic.ts'
 
-/** The parts of the coordinator that the door needs. */
-export interface DoorServices {
+/** The parts of the coordinator that the listener needs. */
+export interface ListenerServices {
   /** Gives an event to the request queue. */
   step(event: QueueEvent): void
   /** Whether clients can get sessions, now or after the present election. */
@@ -55,13 +55,13 @@ export interface DoorServices {
   nextConnection(): number | null
   passwordOf(session: bigint): Uint8Array
   isPasswordOf(session: bigint, password: Uint8Array | null): boolean
-  /** Data for four-letter words that the door does not have itself. */
-  sight(): Omit<ServerSight, 'connections' | 'traffic'>
-  /** Announces that the door has output for the end of this turn. */
+  /** Data for four-letter words that the listener does not have itself. */
+  view(): Omit<ServerView, 'connections' | 'traffic'>
+  /** Announces that the listener has output for the end of this iteration. */
   touched(): void
 }
 
-export interface DoorLimits {
+export interface ListenerLimits {
   readonly sessionTimeout: { readonly minMs: number; readonly maxMs: number }
   /** Connections of one address; 0: any number. Those with a `trusted` identity do not count. */
   readonly maxClientConnections: number
@@ -85,11 +85,11 @@ export interface DoorLimits {
   readonly extendedTypesEnabled: boolean
 }
 
-interface DoorOptions {
-  readonly limits: DoorLimits
-  readonly ports: DoorPorts
+interface ListenerOptions {
+  readonly limits: ListenerLimits
+  readonly ports: ListenerPorts
   readonly logger: Logger
-  readonly services: DoorServices
+  readonly services: ListenerServices
 }
 
 /** Time for a new connection to send its ConnectRequest. */
@@ -101,9 +101,9 @@ const CLOSING_MS = 5_000
 const SWEEP_MS = 500
 const NO_PASSWORD = new Uint8Array(16)
 
-export class ZookeeperDoor {
-  readonly #options: DoorOptions
-  readonly #services: DoorServices
+export class ZookeeperListener {
+  readonly #options: ListenerOptions
+  readonly #services: ListenerServices
   /** All connections. */
   readonly #sockets = new Set<ClientConnection>()
   /** Connections with a ConnectRequest, by their number in the request queue. */
@@ -112,12 +112,12 @@ export class ZookeeperDoor {
   readonly #closing = new Map<ClientConnection, number>()
   readonly #places: ConnectionPlaces
   readonly #held: HeldBytes
-  /** Connections with output of this turn. */
+  /** Connections with output of this iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: Timer
-  readonly traffic = new DoorTraffic()
+  readonly traffic = new ListenerTraffic()
 
-  constructor(options: DoorOptions) {
+  constructor(options: ListenerOptions) {
     this.#options = options
     this.#services = options.services
     this.#held = new HeldBytes(options.limits.heldBytesMax)
@@ -192,7 +192,7 @@ export class ZookeeperDoor {
     connection.end(
       answerTo(word, argument, {
         allowed,
-        sight: { ...this.#services.sight(), connections: [...this.#sockets], traffic: this.traffic },
+        view: { ...this.#services.view(), connections: [...this.#sockets], traffic: this.traffic },
         effects: this.#wordEffects,
       }),
     )
@@ -405,7 +405,7 @@ export class ZookeeperDoor {
     this.#connections.get(number)?.destroy()
   }
 
-  /** Sends the output at the end of a turn. */
+  /** Sends the output at the end of an iteration. */
   flush(): void {
     for (const connection of this.#dirty) {
       if (connection.isOverfull) this.#giveUp(connection, 'its output is full: it does not read')

@@ -1,4 +1,4 @@
-/** Counts the traffic of the door and its latencies: for each connection, for each operation, and for all. */
+/** Counts the traffic of the listener and its latencies: for each connection, for each operation, and for all. */
 import type { OpName } from '../../protocol/zookeeper/ops.ts'
 import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
 
@@ -111,8 +111,8 @@ export class ConnectionTraffic {
   }
 }
 
-/** The numbers of all connections since the door opened, or since the last reset. */
-export class DoorTraffic {
+/** The numbers of all connections since the listener opened, or since the last reset. */
+export class ListenerTraffic {
   received = 0
   sent = 0
   readonly latency = new Latency()

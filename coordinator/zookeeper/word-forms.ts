@@ -1,5 +1,5 @@
 /** The answers to four-letter words in ZooKeeper's format, which clients and monitors parse. */
-import type { ConnectionSight, Pairs, ServerSight } from './server-sight.ts'
+import type { ConnectionView, Pairs, ServerView } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
 export const VERSION = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
@@ -13,7 +13,7 @@ export const sum = <Item>(items: Iterable<Item>, numberOf: (item: Item) => numbe
 const hex = (value: number | bigint): string =>
   `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
 
-const outstanding = ({ connections }: ServerSight) => sum(connections, ({ traffic }) => traffic.outstanding)
+const outstanding = ({ connections }: ServerView) => sum(connections, ({ traffic }) => traffic.outstanding)
 
 /** Prints a double as Java does. */
 function decimal(value: number): string {
@@ -23,8 +23,8 @@ function decimal(value: number): string {
 
 export const pairLines = (pairs: Pairs): string => pairs.map(([name, value]) => `${name}=${value}\n`).join('')
 
-export function serverLines(sight: ServerSight): string {
-  const { facts, traffic, connections } = sight
+export function serverLines(view: ServerView): string {
+  const { facts, traffic, connections } = view
   const { latency } = traffic
   const times = `${Math.round(latency.minMs)}/${decimal(latency.meanMs)}/${Math.round(latency.maxMs)}`
   return [
@@ -32,7 +32,7 @@ export function serverLines(sight: ServerSight): string {
     `Received: ${traffic.received}`,
     `Sent: ${traffic.sent}`,
     `Connections: ${connections.length}`,
-    `Outstanding: ${outstanding(sight)}`,
+    `Outstanding: ${outstanding(view)}`,
     `Zxid: ${hex(facts.zxid)}`,
     `Mode: ${facts.mode}`,
     `Node count: ${facts.nodeCount}`,
@@ -41,18 +41,18 @@ export function serverLines(sight: ServerSight): string {
 }
 
 /** The beginning of a connection's line, in both formats. */
-function briefly({ remote, isReading, traffic }: ConnectionSight): string {
+function briefly({ remote, isReading, traffic }: ConnectionView): string {
   const { outstanding: queued, received, sent } = traffic
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
 }
 
-export const clientLines = ({ connections }: ServerSight): string =>
+export const clientLines = ({ connections }: ServerView): string =>
   connections.map((connection) => `${briefly(connection)})\n`).join('')
 
-export const connectionLines = ({ connections, wallOffsetMs }: ServerSight): string =>
+export const connectionLines = ({ connections, wallOffsetMs }: ServerView): string =>
   connections.map((connection) => `${inFull(connection, wallOffsetMs)})\n`).join('')
 
-function inFull(connection: ConnectionSight, wallOffsetMs: number): string {
+function inFull(connection: ConnectionView, wallOffsetMs: number): string {
   const { session, timeoutMs, openedMs, traffic } = connection
   if (session === 0n) return briefly(connection)
   const { latency } = traffic
@@ -74,8 +74,8 @@ function inFull(connection: ConnectionSight, wallOffsetMs: number): string {
   return parts.join(',')
 }
 
-export function monitorLines(sight: ServerSight): string {
-  const { facts, traffic, watches, connections } = sight
+export function monitorLines(view: ServerView): string {
+  const { facts, traffic, watches, connections } = view
   const lines: (readonly [name: string, value: string | number])[] = [
     ['version', VERSION],
     ['server_state', facts.mode],
@@ -86,7 +86,7 @@ export function monitorLines(sight: ServerSight): string {
     ['packets_received', traffic.received],
     ['packets_sent', traffic.sent],
     ['num_alive_connections', connections.length],
-    ['outstanding_requests', outstanding(sight)],
+    ['outstanding_requests', outstanding(view)],
     ['znode_count', facts.nodeCount],
     ['watch_count', watches.count],
     ['ephemerals_count', facts.ephemeralsCount],
@@ -97,7 +97,7 @@ export function monitorLines(sight: ServerSight): string {
     ['log_entries', facts.logEntries],
     ['snapshot_zxid', facts.snapshotZxid],
   ]
-  const descriptors = sight.processFacts.fileDescriptors()
+  const descriptors = view.processFacts.fileDescriptors()
   if (descriptors !== null)
     lines.push(
       ['open_file_descriptor_count', descriptors.open],
@@ -117,7 +117,7 @@ export function monitorLines(sight: ServerSight): string {
 }
 
 /** The sessions of the ensemble, their ephemerals, and the connections of this coordinator. */
-export function dump({ sessions, connections }: ServerSight): string {
+export function dump({ sessions, connections }: ServerView): string {
   const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
   const connected = connections.filter(({ session }) => session !== 0n)
   return [
@@ -134,13 +134,13 @@ export function dump({ sessions, connections }: ServerSight): string {
   ].join('\n')
 }
 
-export function watchSummary({ watches }: ServerSight): string {
+export function watchSummary({ watches }: ServerView): string {
   const { connections, paths } = watches.breadth()
   return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
 }
 
 /** Watches by session. This may be long. */
-export function watchesByConnection({ watches, connections }: ServerSight): string {
+export function watchesByConnection({ watches, connections }: ServerView): string {
   const lines: string[] = []
   for (const { greeting, session } of connections) {
     const paths = watches.pathsOf(greeting?.number ?? -1)
@@ -152,7 +152,7 @@ export function watchesByConnection({ watches, connections }: ServerSight): stri
 }
 
 /** Watches by path. This may be long. */
-export function watchesByPath({ watches, connections }: ServerSight): string {
+export function watchesByPath({ watches, connections }: ServerView): string {
   const byPath = new Map<string, string[]>()
   for (const { greeting, session } of connections) {
     for (const path of watches.pathsOf(greeting?.number ?? -1)) {

@@ -70,8 +70,8 @@ export class StudentBoard {
   }
 
   /** Answers one request after the other, because all of them use the same processes. */
-  answer(body: unknown): Promise<BoardAnswers[keyof BoardAnswers]> {
-    const { type, moves } = Object(body) as Readonly<Record<string, unknown>>
+  answer(payload: unknown): Promise<BoardAnswers[keyof BoardAnswers]> {
+    const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())

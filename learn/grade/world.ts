@@ -1,6 +1,6 @@
 /**
  * A small network of a student's replicas: FIFO links, a crash and new configurations, one move at a time.
- * All properties are checked after each move, so a run by hand is judged exactly as a run of the grader.
+ * All properties are checked after each move, so a run by hand is checked exactly as a run of the grader.
  */
 import { unreachable } from '../../protocol/invariants.ts'
 import { check } from '../../sim/checker/check.ts'
@@ -259,7 +259,7 @@ export class World {
       model: 'key-value',
       limits: { configurationsMax: CONFIGURATIONS_MAX },
     })
-    if (verdict.judgement !== 'not-linearizable') return
+    if (verdict.conclusion !== 'not-linearizable') return
     const reason = verdict.parts.find((part) => part.reason !== null)?.reason
     // The checker names an operation by its times, which a student would mistake for steps.
     const named = reason?.replace(

@@ -1,4 +1,4 @@
-/** One question to an http door. */
+/** One question to an http listener. */
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
@@ -24,7 +24,7 @@ export interface Question {
   readonly tls: TlsOptions | null
 }
 
-/** Asks an http door. It never fails and never hangs: whatever goes wrong is the answer's `error`. */
+/** Asks an http listener. It never fails and never hangs: whatever goes wrong is the answer's `error`. */
 export function ask({ address, path, timeoutMs, authorization, tls }: Question): Promise<Answer> {
   return new Promise((resolve) => {
     let text = ''

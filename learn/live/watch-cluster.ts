@@ -20,7 +20,7 @@ import { storyOf } from './story.ts'
 
 export interface WatchOptions {
   /**
-   * `host:port` of http doors, of data servers and coordinators alike; or of data servers' own ports. Other
+   * `host:port` of http listeners, of data servers and coordinators alike; or of data servers' own ports. Other
    * members of chains are found through the data servers.
    */
   readonly addresses: readonly string[]
@@ -29,7 +29,7 @@ export interface WatchOptions {
   readonly cluster?: string
   /** How clients reach the data servers. Default: tcp. */
   readonly transport?: string
-  /** The credentials for the servers' http doors. Viewers never see them. Default: none. */
+  /** The credentials for the servers' http listeners. Viewers never see them. Default: none. */
   readonly authorization?: string | null
   /** How all of them are spoken to. Default: null, in plain. */
   readonly tls?: TlsOptions | null
@@ -64,7 +64,7 @@ export class ClusterWatch {
   /** Questions in a row that an address has not answered in time. */
   readonly #misses = new Map<string, number>()
   readonly #times = new Map<string, { readonly atMs: number; readonly times: RequestTimes }>()
-  /** Asks the servers whose http doors were not named. */
+  /** Asks the servers whose http listeners were not named. */
   #client: Client | null = null
   /** A client with a newer list of servers, which the next look takes. */
   #nextClient: Client | null = null
@@ -95,7 +95,7 @@ export class ClusterWatch {
   }
 
   /**
-   * Finds out which addresses are http doors. Those that answer nothing at all are taken for doors of
+   * Finds out which addresses are http listeners. Those that answer nothing at all are taken for listeners of
    * processes that are down.
    */
   async attach(): Promise<void> {
@@ -237,7 +237,7 @@ export class ClusterWatch {
     ]
   }
 
-  /** Tries the http door of a server that was found. It may be closed to this machine. */
+  /** Tries the http listener of a server that was found. It may be closed to this machine. */
   async #metricsOf(name: string): Promise<string | null> {
     const known = this.#known.get(name)
     const address = known?.type === 'server' ? known.httpAddress : null

@@ -1,10 +1,10 @@
 import type { ClientMessage, ServerMessage } from '../client-messages.ts'
-import { FAMILY } from './bodies.ts'
 import { type ChainItem, readChainItems } from './chain-codec.ts'
 import { readClientMessages, readServerMessages } from './client-codec.ts'
 import { CodecError, FieldReader, unknownKind } from './fields.ts'
+import { FAMILY } from './payloads.ts'
 
-/** The messages in one body. A data server hears clients and other servers on one port. */
+/** The messages in one payload. A data server hears clients and other servers on one port. */
 export type Batch =
   | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientMessage[] })
   | { readonly type: 'server'; readonly messages: readonly ServerMessage[] }
@@ -21,19 +21,19 @@ interface MeantFor {
 export type RequestBatch = Exclude<Batch, { readonly type: 'server' }>
 
 /**
- * Decodes a body for a data server. Replies are refused unread, because the maps in them are JSON, which is
+ * Decodes a payload for a data server. Replies are refused unread, because the maps in them are JSON, which is
  * expensive to parse.
  *
- * @throws {CodecError} the body is not for a data server.
+ * @throws {CodecError} the payload is not for a data server.
  */
-export function decodeRequests(body: Uint8Array): RequestBatch {
-  if (body[0] === FAMILY.server) throw new CodecError('replies, where only requests are heard')
-  return decodeBatch(body) as RequestBatch
+export function decodeRequests(payload: Uint8Array): RequestBatch {
+  if (payload[0] === FAMILY.server) throw new CodecError('replies, where only requests are heard')
+  return decodeBatch(payload) as RequestBatch
 }
 
-/** Decodes a body of any family. @throws {CodecError} there is no such family. */
-export function decodeBatch(body: Uint8Array): Batch {
-  const reader = new FieldReader(body)
+/** Decodes a payload of any family. @throws {CodecError} there is no such family. */
+export function decodeBatch(payload: Uint8Array): Batch {
+  const reader = new FieldReader(payload)
   const first = reader.byte()
   const cluster = first === FAMILY.cluster ? reader.name() : undefined
   const family = cluster === undefined ? first : reader.byte()

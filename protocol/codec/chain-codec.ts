@@ -1,5 +1,5 @@
 /**
- * Encodes messages between the replicas of chains. One body is for all chains that two servers share. It has
+ * Encodes messages between the replicas of chains. One payload is for all chains that two servers share. It has
  * its family, and then for each message the chain, the kind, the epoch and the other fields.
  */
 import { configFromJson, configToJson } from '../chain-config.ts'
@@ -17,7 +17,6 @@ import {
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
-import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
 import {
   readKey,
   readPosition,
@@ -38,8 +37,9 @@ import {
   writeOrigin,
   writeWrite,
 } from './entry-codec.ts'
-import { beginBody, type FieldWriter } from './field-writer.ts'
+import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
+import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
 /** A message and the chain whose replica it is for. */
 export interface ChainItem {
@@ -71,14 +71,14 @@ const KIND = {
 } as const satisfies Record<ChainMessage['type'], number>
 
 /**
- * Encodes the messages of a turn for one server, for any chains, into as many bodies as the receiver needs.
+ * Encodes the messages of a turn for one server, for any chains, into as many payloads as the receiver needs.
  */
-export const encodeChainBodies = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
-  encodeBodies(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
+export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
+  encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
 
-/** Encodes everything into one body. */
+/** Encodes everything into one payload. */
 export function encodeChainBatch(items: readonly ChainItem[]): Uint8Array {
-  const to = beginBody()
+  const to = beginPayload()
   to.byte(FAMILY.chain)
   for (const item of items) writeChainItem(to, item)
   return to.end()
@@ -91,9 +91,9 @@ function writeChainItem(to: FieldWriter, { chain, message }: ChainItem): void {
   writeChainMessage(to, message)
 }
 
-/** @throws {CodecError} the body was not made by `encodeChainBatch`. */
-export function decodeChainBatch(body: Uint8Array): ChainItem[] {
-  const reader = new FieldReader(body)
+/** @throws {CodecError} the payload was not made by `encodeChainBatch`. */
+export function decodeChainBatch(payload: Uint8Array): ChainItem[] {
+  const reader = new FieldReader(payload)
   if (familyIn(reader) !== FAMILY.chain) throw new CodecError('not messages of a chain')
   return readChainItems(reader)
 }
@@ -168,7 +168,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
     case 'config-request':
       break
     case 'other':
-      to.bytes(message.body)
+      to.bytes(message.payload)
       break
     case 'slots-request':
     case 'slots-page':
@@ -288,7 +288,7 @@ function readChainMessage(reader: FieldReader): ChainMessage {
     case KIND['config-request']:
       return { type: 'config-request', epoch }
     case KIND.other:
-      return { type: 'other', epoch, body: reader.bytes() }
+      return { type: 'other', epoch, payload: reader.bytes() }
     default:
       return readSlotsMessage(reader, kind, epoch)
   }

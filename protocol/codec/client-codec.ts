@@ -1,5 +1,5 @@
 /**
- * Encodes messages between native clients and data servers. A body has its family, and then for each message
+ * Encodes messages between native clients and data servers. A payload has its family, and then for each message
  * its kind and its fields. The most frequent messages have short kinds of their own, without the fields that
  * would be empty.
  */
@@ -17,9 +17,8 @@ import {
   type RequestNumber,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
-import { BODY_BYTES_MAX, CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
+import { CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, PAYLOAD_BYTES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
-import { encodeBodies, FAMILY, familyIn } from './bodies.ts'
 import {
   readChangesCommand,
   readChangesResult,
@@ -46,8 +45,9 @@ import {
   writeWriteCommand,
   writeWriteResult,
 } from './command-fields.ts'
-import { beginBody, type FieldWriter } from './field-writer.ts'
+import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
+import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
 /**
  * `strong-get`: one key, strong, without a session token. `delegated-get`: the same, and it asks for a
@@ -95,48 +95,48 @@ const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
 const NO_SESSION = 0
 
 /**
- * Encodes the messages of a turn for one server into as many bodies as it needs. `encodeBodies` explains
+ * Encodes the messages of a turn for one server into as many payloads as it needs. `encodePayloads` explains
  * `cluster`.
  */
-export const encodeClientBodies = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
-  encodeBodies(FAMILY.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
+export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
+  encodePayloads(FAMILY.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
 
-/** Encodes everything into one body. */
+/** Encodes everything into one payload. */
 export function encodeClientBatch(messages: readonly ClientMessage[]): Uint8Array {
-  const to = beginBody()
+  const to = beginPayload()
   to.byte(FAMILY.client)
   for (const message of messages) writeClientMessage(to, message)
   return to.end()
 }
 
-/** @throws {CodecError} the body was not made by `encodeClientBatch`. */
-export function decodeClientBatch(body: Uint8Array): ClientMessage[] {
-  const reader = new FieldReader(body)
+/** @throws {CodecError} the payload was not made by `encodeClientBatch`. */
+export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
+  const reader = new FieldReader(payload)
   if (familyIn(reader) !== FAMILY.client) throw new CodecError('not messages of a client')
   return readClientMessages(reader)
 }
 
-/** Encodes the replies of a turn for one client into as many bodies as it needs. */
-export const encodeServerBodies = (messages: readonly ServerMessage[]): Uint8Array[] =>
-  encodeBodies(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
+/** Encodes the replies of a turn for one client into as many payloads as it needs. */
+export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
+  encodePayloads(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
 
-/** Encodes everything into one body. */
+/** Encodes everything into one payload. */
 export function encodeServerBatch(messages: readonly ServerMessage[]): Uint8Array {
-  const to = beginBody()
+  const to = beginPayload()
   to.byte(FAMILY.server)
   for (const message of messages) writeServerMessage(to, message)
   return to.end()
 }
 
-/** @throws {CodecError} the body was not made by `encodeServerBatch`. */
-export function decodeServerBatch(body: Uint8Array): ServerMessage[] {
-  const reader = new FieldReader(body)
+/** @throws {CodecError} the payload was not made by `encodeServerBatch`. */
+export function decodeServerBatch(payload: Uint8Array): ServerMessage[] {
+  const reader = new FieldReader(payload)
   if (reader.byte() !== FAMILY.server) throw new CodecError('not messages of a server')
   return readServerMessages(reader)
 }
 
 export function readClientMessages(reader: FieldReader): ClientMessage[] {
-  reader.limit({ itemsMax: CLIENT_ITEMS_MAX, keyBytesMax: BODY_BYTES_MAX })
+  reader.limit({ itemsMax: CLIENT_ITEMS_MAX, keyBytesMax: PAYLOAD_BYTES_MAX })
   const messages: ClientMessage[] = []
   while (!reader.done) {
     if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessages(CLIENT_MESSAGES_MAX)

@@ -13,7 +13,7 @@ import {
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
-import { beginBody, FieldWriter } from './field-writer.ts'
+import { beginPayload, FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.ts'
 
 /** Written when an entry has no origin. Sessions start from 1, because they are the seq of an entry. */
@@ -22,7 +22,7 @@ export const NO_ORIGIN = 0
  * Bits that tell what an entry does to the table of sessions; 0: nothing. `moves`: the entry has a shift or
  * copies, which follow.
  */
-const SESSIONS = { some: 1, opens: 2, lapses: 4, owner: 8 } as const
+const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
 
 /** Position of the entry that is being read, or was read last. An error names it. */
@@ -55,7 +55,7 @@ interface EncodedEntries {
  * received, so as a rule only the head encodes them, and only once.
  */
 let last: EncodedEntries = { entries: [], bytes: new Uint8Array(0), items: 0 }
-/** Entries are encoded while the body of their append is open, so they need a writer of their own. */
+/** Entries are encoded while the payload of their append is open, so they need a writer of their own. */
 const writer = new FieldWriter()
 
 function encoded(entries: readonly Entry[]): EncodedEntries {
@@ -79,7 +79,7 @@ export function writeEntries(to: FieldWriter, entries: readonly Entry[]): void {
   to.copy(bytes)
 }
 
-/** Reads a list of entries. Nobody may write to the body afterwards. */
+/** Reads a list of entries. Nobody may write to the payload afterwards. */
 export function readEntries(reader: FieldReader): readonly Entry[] {
   const length = reader.listLength()
   const { at, items } = reader
@@ -94,7 +94,7 @@ export function readEntries(reader: FieldReader): readonly Entry[] {
  * nothing else.
  */
 export function packEntries(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
-  const to = beginBody()
+  const to = beginPayload()
   const ends: number[] = []
   for (const entry of entries) {
     writeEntry(to, entry)
@@ -191,11 +191,11 @@ function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: En
   const moves = shift === 0 && copied === undefined ? 0 : MOVES
   if (sessions === null) to.byte(moves)
   else {
-    const { opens = false, lapses = null, owner = null } = sessions
-    const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (lapses === null ? 0 : SESSIONS.lapses)
+    const { opens = false, expired = null, owner = null } = sessions
+    const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (expired === null ? 0 : SESSIONS.expired)
     to.byte(moves | bits | (owner === null ? 0 : SESSIONS.owner))
     if (owner !== null) to.text(owner)
-    if (lapses !== null) to.list(lapses, writeSessionId)
+    if (expired !== null) to.list(expired, writeSessionId)
   }
   if (moves === 0) return
   to.count(shift)
@@ -213,7 +213,7 @@ function readSessionChange(reader: FieldReader): EntryChanges {
       : {
           ...((bits & SESSIONS.owner) !== 0 && { owner: reader.text() }),
           ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
-          ...((bits & SESSIONS.lapses) !== 0 && { lapses: reader.list(readSessionId) }),
+          ...((bits & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
         }
   if ((bits & MOVES) === 0) return { sessions }
   const shift = reader.count()

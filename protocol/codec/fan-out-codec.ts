@@ -1,15 +1,15 @@
 /**
  * Encodes what servers say to each other when values go from the head to all members at once (CRAQ §4.2). It
- * travels in the body of `other` messages.
+ * travels in the payload of `other` messages.
  */
 import type { ChainMessage } from '../chain-messages.ts'
 import type { Entry } from '../entry.ts'
 import { asEpoch, asSeq, type ChainId, type Position, type Seq } from '../ids.ts'
-import { FAMILY } from './bodies.ts'
 import { encodeChainBatch, readChainItems } from './chain-codec.ts'
 import { decodeEntries, encodeEntries } from './entry-codec.ts'
-import { beginBody, type FieldWriter } from './field-writer.ts'
+import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, unknownKind } from './fields.ts'
+import { FAMILY } from './payloads.ts'
 
 export type Append = ChainMessage & { readonly type: 'append' }
 
@@ -33,14 +33,14 @@ const KIND = { values: 0, 'thin-append': 1, wanted: 2, gone: 3 } as const
 const POSITIONS_MAX = 100_000
 
 export function encodeFanOut(chain: ChainId, message: FanOutMessage): Uint8Array {
-  // Write the inner body first, because there is only one writer.
+  // Write the inner payload first, because there is only one writer.
   const inner =
     message.type === 'values'
       ? encodeEntries(message.entries)
       : message.type === 'thin-append'
         ? encodeChainBatch([{ chain, message: message.append }])
         : null
-  const to = beginBody()
+  const to = beginPayload()
   to.byte(KIND[message.type])
   if (message.type === 'thin-append') to.list(message.thinned, (writer, seq) => writer.count(seq))
   if (message.type === 'wanted') to.list(message.positions, writePosition)
@@ -48,9 +48,9 @@ export function encodeFanOut(chain: ChainId, message: FanOutMessage): Uint8Array
   return to.end()
 }
 
-/** @throws {CodecError} the body is no such message. */
-export function decodeFanOut(body: Uint8Array): FanOutMessage {
-  const reader = new FieldReader(body)
+/** @throws {CodecError} the payload is no such message. */
+export function decodeFanOut(payload: Uint8Array): FanOutMessage {
+  const reader = new FieldReader(payload)
   const kind = reader.byte()
   switch (kind) {
     case KIND.values:

@@ -1,11 +1,11 @@
 /**
- * Writes what a `FieldReader` reads. One writer serves the whole process, so a body must be begun, filled and
+ * Writes what a `FieldReader` reads. One writer serves the whole process, so a payload must be begun, filled and
  * ended without a pause.
  */
 import type { Key, Millis } from '../ids.ts'
 import { isCount, isMillis } from '../limits.ts'
 
-/** Bodies are written one after the other into memory of this size. It lives as long as any of them. */
+/** Payloads are written one after the other into memory of this size. It lives as long as any of them. */
 const CHUNK_BYTES = 64 * 1024
 /** A whole number takes at most this many bytes. */
 const COUNT_BYTES_MAX = 8
@@ -17,31 +17,31 @@ export class FieldWriter {
   #view = new DataView(this.#bytes.buffer)
   #start = 0
   #at = 0
-  /** Number of items of all lists in this body so far. A `FieldReader` bounds it. */
+  /** Number of items of all lists in this payload so far. A `FieldReader` bounds it. */
   items = 0
 
-  /** Begins a body. An unfinished one is forgotten. */
+  /** Begins a payload. An unfinished one is forgotten. */
   begin(): void {
     this.#at = this.#start
     this.items = 0
   }
 
-  /** Forgets everything after this length of the body. */
+  /** Forgets everything after this length of the payload. */
   rewind(length: number): void {
     this.#at = this.#start + length
   }
 
-  /** Bytes of this body so far. */
+  /** Bytes of this payload so far. */
   get length(): number {
     return this.#at - this.#start
   }
 
-  /** Ends the body. The caller may keep the result, because the next body goes into other bytes. */
+  /** Ends the payload. The caller may keep the result, because the next payload goes into other bytes. */
   end(): Uint8Array {
-    const body = this.#bytes.subarray(this.#start, this.#at)
+    const payload = this.#bytes.subarray(this.#start, this.#at)
     if (this.#bytes.length > CHUNK_BYTES) this.#useMemory(new Uint8Array(CHUNK_BYTES), 0)
     this.#start = this.#at
-    return body
+    return payload
   }
 
   /** Writes one byte: a kind, or bits. */
@@ -167,7 +167,7 @@ export class FieldWriter {
     if (this.#at + bytes > this.#bytes.length) this.#move(bytes)
   }
 
-  /** Moves this body to memory of its own, with room for as much again as it had before these bytes. */
+  /** Moves this payload to memory of its own, with room for as much again as it had before these bytes. */
   #move(bytes: number): void {
     const used = this.#at - this.#start
     const needed = used + bytes
@@ -186,8 +186,8 @@ export class FieldWriter {
 
 const writer = new FieldWriter()
 
-/** Begins a body and returns the writer. */
-export function beginBody(): FieldWriter {
+/** Begins a payload and returns the writer. */
+export function beginPayload(): FieldWriter {
   writer.begin()
   return writer
 }

@@ -1,14 +1,14 @@
 /**
- * The base of every body. Fields follow one another without a type, because both ends know what comes next.
+ * The base of every payload. Fields follow one another without a type, because both ends know what comes next.
  * So there is little to write, to carry and to read. A list is its length and then its items.
  *
  * Nothing that arrives is trusted: anything but exactly what the reader expects is a `CodecError`.
  */
 import type { ChainId, Key, Millis, Seq } from '../ids.ts'
 import { asKey, asMillis } from '../ids.ts'
-import { BODY_ITEMS_MAX, isMillis, NUMBER_MAX } from '../limits.ts'
+import { isMillis, NUMBER_MAX, PAYLOAD_ITEMS_MAX } from '../limits.ts'
 
-/** These bytes are not a body of ours. The connection that brought them is closed. */
+/** These bytes are not a payload of ours. The connection that brought them is closed. */
 export class CodecError extends Error {
   override readonly name = 'CodecError'
 }
@@ -25,8 +25,8 @@ export class UnreadableError extends CodecError {
   }
 }
 
-/** A body with too many messages is refused: a message is small, but its effects are not. */
-export const tooManyMessages = (max: number) => new CodecError(`a body of more than ${max} messages`)
+/** A payload with too many messages is refused: a message is small, but its effects are not. */
+export const tooManyMessages = (max: number) => new CodecError(`a payload of more than ${max} messages`)
 
 /** Ends a switch over a kind that arrived. */
 export function unknownKind(what: string, kind: number): never {
@@ -40,28 +40,30 @@ const CHARACTERS_MAX = 4096
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
-/** The last name of each length. Nearly all bodies name the same cluster and the same chain. */
+/** The last name of each length. Nearly all payloads name the same cluster and the same chain. */
 const lastNames: string[] = new Array(SHORT_BYTES).fill('')
 
-/** Reads the fields of a body in order, and checks each. */
+/** Reads the fields of a payload in order, and checks each. */
 export class FieldReader {
   readonly #bytes: Uint8Array
   readonly #view: DataView
   #at = 0
   #items = 0
-  #itemsMax = BODY_ITEMS_MAX
+  #itemsMax = PAYLOAD_ITEMS_MAX
   #keyBytes = 0
   #keyBytesMax = Number.POSITIVE_INFINITY
 
-  constructor(body: Uint8Array) {
+  constructor(payload: Uint8Array) {
     // Use one class of arrays: with several, the engine makes each access slower. Values are also cut from
     // it.
     this.#bytes =
-      body.constructor === Uint8Array ? body : new Uint8Array(body.buffer, body.byteOffset, body.byteLength)
-    this.#view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+      payload.constructor === Uint8Array
+        ? payload
+        : new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
+    this.#view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   }
 
-  /** Bounds the list items and the bytes of keys in this body, because these take the most time to read. */
+  /** Bounds the list items and the bytes of keys in this payload, because these take the most time to read. */
   limit({ itemsMax, keyBytesMax }: { readonly itemsMax: number; readonly keyBytesMax: number }): void {
     this.#itemsMax = itemsMax
     this.#keyBytesMax = keyBytesMax
@@ -133,7 +135,7 @@ export class FieldReader {
     const at = this.#take(length)
     this.#keyBytes += length
     if (this.#keyBytes > this.#keyBytesMax)
-      throw new CodecError(`a body with more than ${this.#keyBytesMax} bytes of keys`)
+      throw new CodecError(`a payload with more than ${this.#keyBytesMax} bytes of keys`)
     return asKey(latin1(this.#bytes, at, at + length))
   }
 
@@ -195,7 +197,7 @@ export class FieldReader {
     const length = this.count()
     if (length > this.#bytes.length - this.#at) return this.#refuse('a list that long')
     this.#items += length
-    if (this.#items > this.#itemsMax) throw new CodecError(`a body of more than ${this.#itemsMax} items`)
+    if (this.#items > this.#itemsMax) throw new CodecError(`a payload of more than ${this.#itemsMax} items`)
     return length
   }
 
@@ -259,7 +261,7 @@ let slabUsed = 0
  * Copies a small value. They share memory, because an ArrayBuffer for each would cost more than the rest of
  * an entry.
  */
-function copySmall(body: DataView, at: number, length: number): Uint8Array {
+function copySmall(payload: DataView, at: number, length: number): Uint8Array {
   if (slabUsed + length > SLAB_BYTES) {
     slab = new ArrayBuffer(SLAB_BYTES)
     slabView = new DataView(slab)
@@ -268,8 +270,8 @@ function copySmall(body: DataView, at: number, length: number): Uint8Array {
   const view = slabView
   const start = slabUsed
   let i = 0
-  for (; i + 4 <= length; i += 4) view.setInt32(start + i, body.getInt32(at + i, true), true)
-  for (; i < length; i++) view.setUint8(start + i, body.getUint8(at + i))
+  for (; i + 4 <= length; i += 4) view.setInt32(start + i, payload.getInt32(at + i, true), true)
+  for (; i < length; i++) view.setUint8(start + i, payload.getUint8(at + i))
   slabUsed += length
   return new Uint8Array(slab, start, length)
 }

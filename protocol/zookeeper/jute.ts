@@ -4,7 +4,7 @@
  * them.
  */
 
-/** The bytes are no such record. The door answers MarshallingError or closes the connection. */
+/** The bytes are no such record. The listener answers MarshallingError or closes the connection. */
 export class JuteError extends Error {
   constructor(message: string) {
     super(message)

@@ -43,14 +43,14 @@ function lineOf({ name, grants }: Principal): string {
 const flagsOf = (name: string): readonly string[] => (name === ANYBODY.name ? ['nopass'] : [])
 
 function userNamed(session: RedisSession, name: string): Principal | null {
-  return session.door.access.users().find((user) => user.name === name) ?? null
+  return session.listener.access.users().find((user) => user.name === name) ?? null
 }
 
 const getUser: Serve = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
   const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
-  const flags = ['on', ...(session.door.access.initial === null ? [] : flagsOf(user.name))]
+  const flags = ['on', ...(session.listener.access.initial === null ? [] : flagsOf(user.name))]
   reply.map(6)
   reply.text('flags')
   reply.textSet(flags)
@@ -64,7 +64,7 @@ const dryRun: Serve = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
   const name = args.text(3)
-  const command = session.door.commands.get(name.toLowerCase())
+  const command = session.listener.commands.get(name.toLowerCase())
   if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
   const asked = Args.of(args.texts(3))
   checkArity(command, asked, command.name)
@@ -73,23 +73,25 @@ const dryRun: Serve = (session, args, reply) => {
   else reply.text(refusal.dryRun)
 }
 
-const categories: Serve = ({ door }, args, reply) => {
+const categories: Serve = ({ listener }, args, reply) => {
   if (args.count === 2) return reply.texts(CATEGORIES)
   const wanted = args.lower(2)
   if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
-  const found = [...door.commands.values()].filter((command) => categoriesOf(command).includes(`@${wanted}`))
+  const found = [...listener.commands.values()].filter((command) =>
+    categoriesOf(command).includes(`@${wanted}`),
+  )
   reply.texts(found.map(({ name }) => name))
 }
 
 /** Makes a random password, for `catenary user add --password-file -` for example. */
-const generate: Serve = ({ door }, args, reply) => {
+const generate: Serve = ({ listener }, args, reply) => {
   const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
       'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
     )
   const digits = Math.ceil(Number(bits) / 4)
-  reply.text(Buffer.from(door.ports.randomBytes(digits)).toString('hex').slice(0, digits))
+  reply.text(Buffer.from(listener.ports.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
 const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')
@@ -98,9 +100,9 @@ const ACL: Subcommands = {
   whoami: { arity: 2, serve: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
   users: {
     arity: 2,
-    serve: ({ door }, _, reply) => reply.texts(door.access.users().map(({ name }) => name)),
+    serve: ({ listener }, _, reply) => reply.texts(listener.access.users().map(({ name }) => name)),
   },
-  list: { arity: 2, serve: ({ door }, _, reply) => reply.texts(door.access.users().map(lineOf)) },
+  list: { arity: 2, serve: ({ listener }, _, reply) => reply.texts(listener.access.users().map(lineOf)) },
   getuser: { arity: 3, serve: getUser },
   cat: { arity: -2, serve: categories },
   dryrun: { arity: -4, serve: dryRun },

@@ -9,7 +9,7 @@ import { PieceClock } from '../piece-clock.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import type { DoorServices, RedisSession, SessionCommand } from '../session.ts'
+import type { ListenerServices, RedisSession, SessionCommand } from '../session.ts'
 import { container, type Subcommand, type Subcommands } from './container.ts'
 
 /** Subscriptions of each kind that one connection may have. */
@@ -32,21 +32,21 @@ function confirm(
 
 function subscribe(name: string, kind: Kind): SessionCommand {
   const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
-    const { door, subscriptions } = session
+    const { listener, subscriptions } = session
     const added: string[] = []
     try {
       for (const channel of args.texts(1)) {
-        if (kind === 'shardChannels') checkShard(door, channel)
+        if (kind === 'shardChannels') checkShard(listener, channel)
         const isNew = !subscriptions[kind].has(channel)
         if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
           throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
-        door.channels.subscribe(session, kind, channel)
+        listener.channels.subscribe(session, kind, channel)
         if (isNew) added.push(channel)
         confirm(session, name, channel, kind, reply)
       }
     } catch (error) {
       // The error replaces all confirmations, so the client does not expect messages of these channels.
-      for (const channel of added) door.channels.unsubscribe(session, kind, channel)
+      for (const channel of added) listener.channels.unsubscribe(session, kind, channel)
       throw error
     }
   }
@@ -58,12 +58,12 @@ function subscribe(name: string, kind: Kind): SessionCommand {
     summary: 'Subscribes to channels.',
     // Every change after the confirmation has to become an event, so the feed begins first.
     serve: (session, args, reply, mayWait) => {
-      const { door } = session
+      const { listener } = session
       const hearsEvents = args.texts(1).some((channel) => isOfEvents(kind, channel))
-      const begun = mayWait && hearsEvents ? door.changes.untilBegun() : null
+      const begun = mayWait && hearsEvents ? listener.changes.untilBegun() : null
       if (begun === null) return subscribeAll(session, args, reply)
       return begun.then(() => (later) => {
-        door.answer(later, () => subscribeAll(session, args, later))
+        listener.answer(later, () => subscribeAll(session, args, later))
         // The user may have lost a grant meanwhile.
         if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
       })
@@ -81,24 +81,24 @@ const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
     const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
     if (names.length === 0) confirm(session, name, null, kind, reply)
     for (const channel of names) {
-      session.door.channels.unsubscribe(session, kind, channel)
+      session.listener.channels.unsubscribe(session, kind, channel)
       confirm(session, name, channel, kind, reply)
     }
   },
 })
 
 /** A shard's channel belongs to a slot, as a key does. @throws {ReplyError} no replica here has that slot. */
-const checkShard = (door: DoorServices, channel: string) =>
-  door.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
+const checkShard = (listener: ListenerServices, channel: string) =>
+  listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
 const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean =>
   principal !== null && mayHear(principal, kind, name)
 
 /** Names that have subscribers at this port, if the user may subscribe to them, too. */
 function heardBy(session: RedisSession, kind: Kind, pattern = '*'): string[] {
-  const clock = new PieceClock(session.door.ports)
+  const clock = new PieceClock(session.listener.ports)
   const names: string[] = []
-  for (const name of session.door.channels.names(session, kind)) {
+  for (const name of session.listener.channels.names(session, kind)) {
     if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
     if (mayKnow(session, kind, name) && (pattern === '*' || matchesGlob(pattern, name))) names.push(name)
   }
@@ -117,12 +117,12 @@ const counted = (kind: Kind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply) => {
     const names = args.texts(2)
-    const clock = new PieceClock(session.door.ports)
+    const clock = new PieceClock(session.listener.ports)
     reply.array(2 * names.length)
     for (const name of names) {
       if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
       reply.text(name)
-      reply.integer(mayKnow(session, kind, name) ? session.door.channels.count(session, kind, name) : 0)
+      reply.integer(mayKnow(session, kind, name) ? session.listener.channels.count(session, kind, name) : 0)
     }
   },
 })
@@ -153,11 +153,11 @@ const publishLater =
   }
 
 const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
-  serve: ({ door }, args, reply, mayWait) => {
-    if (kind === 'shardChannels') checkShard(door, args.text(1))
-    const body = messageBytes(kind, args.text(1), args.bytes(2))
-    const delivered = mayWait ? door.channels.publishSlowly(body) : null
-    if (delivered === null) return reply.integer(door.channels.publish(body))
+  serve: ({ listener }, args, reply, mayWait) => {
+    if (kind === 'shardChannels') checkShard(listener, args.text(1))
+    const payload = messageBytes(kind, args.text(1), args.bytes(2))
+    const delivered = mayWait ? listener.channels.publishSlowly(payload) : null
+    if (delivered === null) return reply.integer(listener.channels.publish(payload))
     return delivered.then((count) => (later: ReplyWriter) => later.integer(count))
   },
   run: publishLater(kind),

@@ -22,7 +22,7 @@ function saySeat({ id, address }: Seat, reply: ReplyWriter): void {
   reply.array(0)
 }
 
-const slots: Serve = ({ door: { topology } }, _, reply) => {
+const slots: Serve = ({ listener: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
     const seats = topology.seatsOf(config)
     const headKnown = seats[0]?.server === config.members[0]?.server
@@ -39,7 +39,7 @@ const slots: Serve = ({ door: { topology } }, _, reply) => {
 }
 
 const shards: Serve = (session, _, reply) => {
-  const { topology, store } = session.door
+  const { topology, store } = session.listener
   const { routes } = topology
   reply.array(routes.length)
   for (const { config, chain } of routes) {
@@ -69,7 +69,7 @@ const shards: Serve = (session, _, reply) => {
 
 const rangeText = ([first, last]: SlotRange) => (first === last ? `${first}` : `${first}-${last}`)
 
-function nodeLine({ door: { topology, store }, follows }: RedisSession, node: ClusterNode): string {
+function nodeLine({ listener: { topology, store }, follows }: RedisSession, node: ClusterNode): string {
   const { id, address, master, slots } = node
   const isMe = node.server === store.id && node.follows === follows
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
@@ -83,7 +83,7 @@ function nodeLine({ door: { topology, store }, follows }: RedisSession, node: Cl
   ].join(' ')
 }
 
-function information({ door: { topology } }: RedisSession): string {
+function information({ listener: { topology } }: RedisSession): string {
   const { nodes, slotsAssigned, epoch } = topology
   return linesOf({
     cluster_state: slotsAssigned === SLOT_COUNT ? 'ok' : 'fail',
@@ -102,7 +102,7 @@ function information({ door: { topology } }: RedisSession): string {
 }
 
 const replicasOf: Serve = (session, args, reply) => {
-  const { nodes } = session.door.topology
+  const { nodes } = session.listener.topology
   const master = nodes.find(({ id }) => id === args.text(2))
   if (master === undefined) throw new ReplyError(`ERR Unknown node ${args.text(2)}`)
   if (master.master !== null) throw new ReplyError('ERR The specified node is not a master')
@@ -127,13 +127,14 @@ const CLUSTER: Subcommands = {
   nodes: {
     arity: 2,
     serve: (session, _, reply) =>
-      reply.verbatim(session.door.topology.nodes.map((node) => `${nodeLine(session, node)}\n`).join('')),
+      reply.verbatim(session.listener.topology.nodes.map((node) => `${nodeLine(session, node)}\n`).join('')),
   },
   info: { arity: 2, serve: (session, _, reply) => reply.verbatim(information(session)) },
   keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOf(asKey(args.text(2)))) },
   myid: {
     arity: 2,
-    serve: ({ door, follows }, _, reply) => reply.text(door.topology.idOf(door.store.id, follows)),
+    serve: ({ listener, follows }, _, reply) =>
+      reply.text(listener.topology.idOf(listener.store.id, follows)),
   },
   replicas: { arity: 3, serve: replicasOf },
   slaves: { arity: 3, serve: replicasOf },
@@ -151,13 +152,14 @@ async function cluster(session: RedisSession, args: Args): Promise<Answer> {
   const known = ARITIES.get(name)
   if (known !== undefined) {
     checkArity(known, args, `cluster|${name}`)
-    needsCluster(session.door)
+    needsCluster(session.listener)
   }
   if (Object.hasOwn(OF_KEYS, name)) {
     const keys = await keysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
-  return (reply) => session.door.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply, false))
+  return (reply) =>
+    session.listener.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply, false))
 }
 
 export const CLUSTER_COMMANDS: readonly SessionCommand[] = [

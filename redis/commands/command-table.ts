@@ -4,7 +4,7 @@ import { matchesGlob, patternAt } from '../glob.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import { Args } from '../request-reader.ts'
-import type { DoorServices, RedisSession, Serve, SessionCommand } from '../session.ts'
+import type { ListenerServices, RedisSession, Serve, SessionCommand } from '../session.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
@@ -32,24 +32,24 @@ function describe(command: Command, reply: ReplyWriter): void {
 }
 
 /** The names that a request asks for; all names if it gives none. */
-function namesIn(args: Args, { commands }: DoorServices): string[] {
+function namesIn(args: Args, { commands }: ListenerServices): string[] {
   if (args.count - 2 > NAMES_MAX) throw new ReplyError(`ERR COMMAND takes at most ${NAMES_MAX} names`)
   return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 }
 
-const information: Serve = ({ door }, args, reply) => {
-  const names = namesIn(args, door)
+const information: Serve = ({ listener }, args, reply) => {
+  const names = namesIn(args, listener)
   reply.array(names.length)
   for (const name of names) {
-    const command = door.commands.get(name)
+    const command = listener.commands.get(name)
     if (command === undefined) reply.nullArray()
     else describe(command, reply)
   }
 }
 
-const documents: Serve = ({ door }, args, reply) => {
-  const names = namesIn(args, door)
-  const known = names.flatMap((name) => door.commands.get(name) ?? [])
+const documents: Serve = ({ listener }, args, reply) => {
+  const names = namesIn(args, listener)
+  const known = names.flatMap((name) => listener.commands.get(name) ?? [])
   reply.map(known.length)
   for (const { name, summary, group } of known) {
     reply.text(name)
@@ -57,13 +57,13 @@ const documents: Serve = ({ door }, args, reply) => {
   }
 }
 
-const list: Serve = ({ door }, args, reply) => {
+const list: Serve = ({ listener }, args, reply) => {
   const filters: Readonly<Record<string, (command: Command, value: string) => boolean>> = {
     aclcat: (command, value) => categoriesOf(command).includes(`@${value}`),
     pattern: ({ name }, value) => matchesGlob(value, name),
     module: () => false,
   }
-  let shown = [...door.commands.values()]
+  let shown = [...listener.commands.values()]
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
     if (filter === undefined) syntaxError()
@@ -73,9 +73,9 @@ const list: Serve = ({ door }, args, reply) => {
   reply.texts(shown.map(({ name }) => name))
 }
 
-function keysOfCommand({ door }: RedisSession, args: Args) {
+function keysOfCommand({ listener }: RedisSession, args: Args) {
   const inner = Args.of(args.texts(2))
-  const command = door.commands.get(args.lower(2))
+  const command = listener.commands.get(args.lower(2))
   if (command === undefined) throw new ReplyError('ERR Invalid command specified')
   if (!takes(command, inner)) throw new ReplyError('ERR Invalid number of arguments specified for command')
   const keys = keysOf(command, inner)
@@ -84,7 +84,7 @@ function keysOfCommand({ door }: RedisSession, args: Args) {
 }
 
 const COMMAND: Subcommands = {
-  count: { arity: 2, serve: ({ door }, _, reply) => reply.integer(door.commands.size) },
+  count: { arity: 2, serve: ({ listener }, _, reply) => reply.integer(listener.commands.size) },
   list: { arity: -2, serve: list },
   info: { arity: -2, serve: information },
   docs: { arity: -2, serve: documents },

@@ -31,12 +31,12 @@ const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disa
 
 async function login(session: RedisSession, user: string, password: string): Promise<void> {
   const address = session.remote.replace(/:\d+$/, '')
-  const result = await session.door.access.login(user, fromUtf8(password), address)
+  const result = await session.listener.access.login(user, fromUtf8(password), address)
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
   if (result === 'busy') throw new ReplyError(BUSY)
   session.principal = result
   // Subscriptions of the previous user must not go on if the new one may not have them.
-  if (!mayStaySubscribed(result, session)) session.door.channels.forget(session)
+  if (!mayStaySubscribed(result, session)) session.listener.channels.forget(session)
 }
 
 /** Passwords are text in UTF-8. An argument has one character for each byte. */
@@ -44,7 +44,7 @@ const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toStrin
 
 async function auth(session: RedisSession, args: Args): Promise<Answer> {
   if (args.count > 3) syntaxError()
-  if (args.count === 2 && session.door.access.initial !== null) throw new ReplyError(NO_PASSWORD)
+  if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
   else await login(session, args.text(1), args.text(2))
   return (reply) => reply.ok()
@@ -85,7 +85,7 @@ function sayHello(session: RedisSession, reply: ReplyWriter): void {
     version: REDIS_VERSION,
     proto: session.protocol,
     id: session.id,
-    mode: modeOf(session.door),
+    mode: modeOf(session.listener),
     role: isReplica(session) ? 'replica' : 'master',
     modules: [],
   })
@@ -100,7 +100,7 @@ function clientName(args: Args, index: number): string {
 }
 
 function describe(session: RedisSession): string {
-  const now = session.door.ports.timers.nowMs()
+  const now = session.listener.ports.timers.nowMs()
   const { channels, patterns, shardChannels } = session.subscriptions
   const fields: Record<string, string | number> = {
     id: session.id,
@@ -143,7 +143,7 @@ function flagsOf(session: RedisSession): string {
 }
 
 const killClients: Serve = (session, args, reply) => {
-  const { sessions } = session.door
+  const { sessions } = session.listener
   if (args.count === 3) {
     const found = [...sessions].find(({ remote }) => remote === args.text(2))
     if (found === undefined) throw new ReplyError('ERR No such client')
@@ -181,7 +181,7 @@ function closeSession(session: RedisSession, other: RedisSession): void {
 }
 
 const listClients: Serve = (session, args, reply) => {
-  let shown = [...session.door.sessions]
+  let shown = [...session.listener.sessions]
   if (args.count > 2 && args.upper(2) === 'ID') {
     const ids = new Set(Array.from({ length: args.count - 3 }, (_, i) => Number(int64(args, i + 3))))
     shown = shown.filter(({ id }) => ids.has(id))
@@ -279,7 +279,7 @@ const reset: Serve = (session, _, reply) => {
 const setReadOnly =
   (readOnly: boolean): Serve =>
   (session, _, reply) => {
-    needsCluster(session.door)
+    needsCluster(session.listener)
     session.readOnly = readOnly
     reply.ok()
   }
@@ -319,7 +319,7 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     isQueued: ({ proxies }) => !proxies,
     serve: (session, args, reply) => {
       const database = integer(args, 1)
-      if (!session.door.proxies && database !== 0)
+      if (!session.listener.proxies && database !== 0)
         throw new ReplyError('ERR SELECT is not allowed in cluster mode')
       if (database < 0 || database >= DATABASES) throw new ReplyError('ERR DB index is out of range')
       session.area = areaOf(database)
@@ -334,8 +334,8 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     flags: ['fast'],
     name: 'asking',
     summary: 'Has no effect: a slot moves all at once.',
-    serve: ({ door }, _, reply) => {
-      needsCluster(door)
+    serve: ({ listener }, _, reply) => {
+      needsCluster(listener)
       reply.ok()
     },
   },

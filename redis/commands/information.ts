@@ -3,26 +3,26 @@ import { mayOver } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { countsByDatabase, PAGE_KEYS, totalHere } from '../keyspace.ts'
 import { ReplyError } from '../reply-error.ts'
-import { type Answer, type DoorServices, isReplica, modeOf, type RedisSession } from '../session.ts'
+import { type Answer, isReplica, type ListenerServices, modeOf, type RedisSession } from '../session.ts'
 import { LIMITS, REDIS_VERSION } from '../settings.ts'
 
 type Fields = Readonly<Record<string, string | number>>
 
 const megabytes = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(2)}M`
 
-function server({ door }: RedisSession): Fields {
-  const { uptimeSeconds: uptime, os, pid, executable } = door.ports.processFacts()
+function server({ listener }: RedisSession): Fields {
+  const { uptimeSeconds: uptime, os, pid, executable } = listener.ports.processFacts()
   return {
     redis_version: REDIS_VERSION,
-    redis_mode: modeOf(door),
-    catenary_version: door.version,
-    catenary_server: door.store.id,
+    redis_mode: modeOf(listener),
+    catenary_version: listener.version,
+    catenary_server: listener.store.id,
     os,
     arch_bits: 64,
     process_id: pid,
-    run_id: door.topology.idOf(door.store.id),
-    tcp_port: door.port,
-    server_time_usec: Math.floor(door.wallMs() * 1000),
+    run_id: listener.topology.idOf(listener.store.id),
+    tcp_port: listener.port,
+    server_time_usec: Math.floor(listener.wallMs() * 1000),
     uptime_in_seconds: uptime,
     uptime_in_days: Math.floor(uptime / 86_400),
     executable,
@@ -30,9 +30,9 @@ function server({ door }: RedisSession): Fields {
   }
 }
 
-function clients({ door }: RedisSession): Fields {
+function clients({ listener }: RedisSession): Fields {
   return {
-    connected_clients: door.sessionCount,
+    connected_clients: listener.sessionCount,
     cluster_connections: 0,
     maxclients: LIMITS.connectionsMax,
     blocked_clients: 0,
@@ -40,8 +40,8 @@ function clients({ door }: RedisSession): Fields {
   }
 }
 
-function memory({ door }: RedisSession): Fields {
-  const { residentBytes, heapUsedBytes, heapBytes } = door.ports.processFacts()
+function memory({ listener }: RedisSession): Fields {
+  const { residentBytes, heapUsedBytes, heapBytes } = listener.ports.processFacts()
   return {
     used_memory: heapUsedBytes,
     used_memory_human: megabytes(heapUsedBytes),
@@ -65,8 +65,8 @@ const persistence = (): Fields => ({
   aof_last_write_status: 'ok',
 })
 
-function stats({ door }: RedisSession): Fields {
-  const { statistics } = door
+function stats({ listener }: RedisSession): Fields {
+  const { statistics } = listener
   return {
     total_connections_received: statistics.connectionsReceived,
     total_commands_processed: statistics.commands,
@@ -84,7 +84,7 @@ function stats({ door }: RedisSession): Fields {
 }
 
 /** Describes the first chain that this server leads. A proxy is a master without replicas. */
-export function asMaster({ topology, store, proxies }: DoorServices) {
+export function asMaster({ topology, store, proxies }: ListenerServices) {
   const led = topology.routes.find((route) => route.isHead)
   if (led === undefined || proxies) return { replicas: [], offset: 0 }
   const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
@@ -92,7 +92,7 @@ export function asMaster({ topology, store, proxies }: DoorServices) {
 }
 
 /** Describes the first chain that this server follows. The offset is null if it follows none. */
-export function asReplica({ topology, store }: DoorServices) {
+export function asReplica({ topology, store }: ListenerServices) {
   const followed = topology.routes.find((route) => route.isReader && !route.isHead)
   const head = followed?.config.members[0]?.server
   const { host, port } = (head === undefined ? null : topology.addressOf(head)) ?? { host: '', port: 0 }
@@ -100,16 +100,16 @@ export function asReplica({ topology, store }: DoorServices) {
 }
 
 function replication(session: RedisSession): Fields {
-  const { door } = session
-  const id = door.topology.idOf(door.store.id, session.follows)
+  const { listener } = session
+  const id = listener.topology.idOf(listener.store.id, session.follows)
   if (!isReplica(session)) {
-    const { replicas, offset } = asMaster(door)
+    const { replicas, offset } = asMaster(listener)
     const fields: Record<string, string | number> = { role: 'master', connected_slaves: replicas.length }
     for (const [i, { host, port }] of replicas.entries())
       fields[`slave${i}`] = `ip=${host},port=${port},state=online,offset=${offset},lag=0`
     return { ...fields, master_replid: id, master_repl_offset: offset }
   }
-  const { host, port, offset } = asReplica(door)
+  const { host, port, offset } = asReplica(listener)
   return {
     role: 'slave',
     master_host: host,
@@ -124,14 +124,14 @@ function replication(session: RedisSession): Fields {
   }
 }
 
-function cpu({ door }: RedisSession): Fields {
-  const { userCpuSeconds, systemCpuSeconds } = door.ports.processFacts()
+function cpu({ listener }: RedisSession): Fields {
+  const { userCpuSeconds, systemCpuSeconds } = listener.ports.processFacts()
   return { used_cpu_sys: systemCpuSeconds.toFixed(6), used_cpu_user: userCpuSeconds.toFixed(6) }
 }
 
-function errorStats({ door }: RedisSession): Fields {
+function errorStats({ listener }: RedisSession): Fields {
   const fields: Record<string, string> = {}
-  for (const [code, count] of door.statistics.errorCodes) fields[`errorstat_${code}`] = `count=${count}`
+  for (const [code, count] of listener.statistics.errorCodes) fields[`errorstat_${code}`] = `count=${count}`
   return fields
 }
 
@@ -166,7 +166,7 @@ const SECTIONS: Readonly<Record<string, (session: RedisSession, counts: KeyCount
   CPU: cpu,
   Modules: () => ({}),
   Errorstats: errorStats,
-  Cluster: ({ door }) => ({ cluster_enabled: door.proxies ? 0 : 1 }),
+  Cluster: ({ listener }) => ({ cluster_enabled: listener.proxies ? 0 : 1 }),
   Keyspace: keyspace,
 }
 
@@ -202,10 +202,10 @@ export function informLater(session: RedisSession, wanted: readonly string[]): P
 /** Counts the keys if that is quick. */
 function countSoon(session: RedisSession): Promise<KeyCounts> {
   return new Promise((resolve) => {
-    const timer = session.door.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
+    const timer = session.listener.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
     countsByDatabase(session, PAGE_KEYS)
       .then(resolve, (error: unknown) =>
-        error instanceof ReplyError ? resolve(null) : session.door.onBug(error),
+        error instanceof ReplyError ? resolve(null) : session.listener.onBug(error),
       )
       .finally(() => timer.cancel())
   })

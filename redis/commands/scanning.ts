@@ -120,12 +120,12 @@ async function positionOf(session: RedisSession, cursor: string, cursors: Cursor
   const last = cursors.lastOf(cursor)
   if (last?.isExact === true) return last.position
   // After a failover, the chain of the scan may be one among several at this port.
-  const ofChains = session.door.proxies
+  const ofChains = session.listener.proxies
     ? []
     : shownRoutes(session).map(({ config }) => joinRanges(config.slots))
   const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
   if (fitting.length === 0) {
-    const hint = session.door.topology.routes.length > 1 && !session.door.proxies
+    const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
     throw new ReplyError(
       `ERR invalid cursor${hint ? ': it is of another shard. Scan each master by itself' : ''}`,
     )
@@ -136,12 +136,12 @@ async function positionOf(session: RedisSession, cursor: string, cursors: Cursor
 }
 
 async function scan(session: RedisSession, args: Args): Promise<Answer> {
-  const { door, principal } = session
+  const { listener, principal } = session
   if (principal === null) return sayPage('0', [])
   const cursor = args.text(1)
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')
   const { pattern, count, type } = scanOptions(args)
-  const cursors = door.cursorsOf(principal)
+  const cursors = listener.cursorsOf(principal)
   const position = await positionOf(session, cursor, cursors)
   const shown: string[] = []
   let { after } = position
@@ -174,7 +174,7 @@ async function randomKey(session: RedisSession): Promise<Answer> {
       throw isMoved ? new ReplyError('TRYAGAIN some slots have just left this server') : error
     },
   )
-  const picked = first[Math.floor(session.door.ports.rng.next() * first.length)]
+  const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
 
@@ -201,7 +201,7 @@ async function flush(session: RedisSession, args: Args): Promise<Answer> {
   if (isReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
   const keysOf = args.lower(0) === 'flushall' ? storedKeys : databaseKeys
   const slots = shownSlots(session)
-  const { timers } = session.door.ports
+  const { timers } = session.listener.ports
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
   let hasBegun = false
@@ -220,7 +220,7 @@ async function flush(session: RedisSession, args: Args): Promise<Answer> {
       }
     }
   } catch (cause) {
-    const error = asReplyError(session.door, cause)
+    const error = asReplyError(session.listener, cause)
     if (!hasBegun || !(error instanceof ReplyError)) throw error
     throw new ReplyError(`UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`)
   }
@@ -230,7 +230,7 @@ const isMoved = (error: unknown): boolean =>
   error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
 
 /** @throws {StoreError} the first failure. No deletion is under way then. */
-async function deleteKeys({ door: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
+async function deleteKeys({ listener: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
       .filter((each) => each.chain === chain)

@@ -72,7 +72,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
 }
 
 /**
- * Whether a user may run a command; null if there is no such command. If no Redis door asks, the user is not
+ * Whether a user may run a command; null if there is no such command. If no Redis listener asks, the user is not
  * known here, and may do what scripts can do with their keys.
  */
 function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
@@ -126,8 +126,8 @@ function evaluation(name: string, find: Find): Command {
 const SCRIPT: Subcommands = {
   load: {
     arity: 3,
-    serve: ({ door, principal, multi }, args, reply) => {
-      const { scripts, ports } = door.host
+    serve: ({ listener, principal, multi }, args, reply) => {
+      const { scripts, ports } = listener.host
       const source = args.text(2)
       scripts.interpreter.load(source, multi.loadTime ?? new TimeBudget(ports.scriptTimer))
       reply.text(scripts.keep(source, principal === null ? '' : ownerOf(principal)))
@@ -135,18 +135,18 @@ const SCRIPT: Subcommands = {
   },
   exists: {
     arity: -3,
-    serve: ({ door }, args, reply) => {
+    serve: ({ listener }, args, reply) => {
       reply.array(args.count - 2)
       for (let i = 2; i < args.count; i++)
-        reply.integer(door.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
+        reply.integer(listener.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
     },
   },
   flush: {
     arity: -2,
-    serve: ({ door }, args, reply) => {
+    serve: ({ listener }, args, reply) => {
       if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
         throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
-      door.host.scripts.forgetAll()
+      listener.host.scripts.forgetAll()
       reply.ok()
     },
   },

@@ -19,19 +19,19 @@ const NO_EVENTS =
 const CONFIG: Subcommands = {
   get: {
     arity: -3,
-    serve: ({ door }, args, reply) => {
+    serve: ({ listener }, args, reply) => {
       if (args.count - 2 > PATTERNS_MAX)
         throw new ReplyError(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`)
       const patterns = args.texts(2).map((_, i) => patternAt(args, 2 + i).toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
-      reply.fields(Object.fromEntries([...door.settings].filter(([name]) => isWanted(name))))
+      reply.fields(Object.fromEntries([...listener.settings].filter(([name]) => isWanted(name))))
     },
   },
   set: {
     arity: -4,
-    serve: ({ door }, args, reply) => {
-      const { settings } = door
-      let { classes } = door.events
+    serve: ({ listener }, args, reply) => {
+      const { settings } = listener
+      let { classes } = listener.events
       for (let i = 2; i < args.count; i += 2) {
         const name = args.lower(i)
         const value = settings.get(name)
@@ -40,7 +40,7 @@ const CONFIG: Subcommands = {
         if (name === 'notify-keyspace-events' && i + 1 < args.count) {
           const wanted = eventClasses(args.text(i + 1))
           if (wanted === null) throw new ReplyError(NO_EVENT_CLASS)
-          if (/[KE]/.test(wanted) && !door.changes.isSupported) throw new ReplyError(NO_EVENTS)
+          if (/[KE]/.test(wanted) && !listener.changes.isSupported) throw new ReplyError(NO_EVENTS)
           classes = wanted
           continue
         }
@@ -49,14 +49,14 @@ const CONFIG: Subcommands = {
             `ERR CONFIG SET failed (possibly related to argument '${name}') - can't set immutable config`,
           )
       }
-      door.events.classes = classes
+      listener.events.classes = classes
       reply.ok()
     },
   },
   resetstat: {
     arity: 2,
-    serve: ({ door }, _, reply) => {
-      door.statistics.reset()
+    serve: ({ listener }, _, reply) => {
+      listener.statistics.reset()
       reply.ok()
     },
   },
@@ -69,7 +69,7 @@ const LATENCY: Subcommands = {
   reset: { arity: -2, serve: sayZero },
   doctor: {
     arity: 2,
-    serve: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http door.\n'),
+    serve: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http listener.\n'),
   },
   histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
 }
@@ -83,18 +83,18 @@ const SLOWLOG: Subcommands = {
 const LONGEST_SLEEP_S = 10
 
 /** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
-async function debug({ door }: RedisSession, args: Args) {
+async function debug({ listener }: RedisSession, args: Args) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
     const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, toFloat(args.text(2)) || 0))
-    await new Promise<void>((resolve) => door.ports.timers.after(seconds * 1000, resolve))
+    await new Promise<void>((resolve) => listener.ports.timers.after(seconds * 1000, resolve))
   } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
   return (reply: ReplyWriter) => reply.ok()
 }
 
 const role: Serve = (session, _, reply) => {
   if (isReplica(session)) {
-    const { host, port, offset } = asReplica(session.door)
+    const { host, port, offset } = asReplica(session.listener)
     reply.array(5)
     reply.text('slave')
     reply.text(host)
@@ -102,7 +102,7 @@ const role: Serve = (session, _, reply) => {
     reply.text(offset === null ? 'connect' : 'connected')
     return reply.integer(offset ?? -1)
   }
-  const { replicas, offset } = asMaster(session.door)
+  const { replicas, offset } = asMaster(session.listener)
   reply.array(3)
   reply.text('master')
   reply.integer(offset)
@@ -158,14 +158,14 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ...FAST,
     name: 'time',
     summary: 'Reads the wall clock.',
-    serve: ({ door }, _, reply) => time(reply, door.wallMs()),
+    serve: ({ listener }, _, reply) => time(reply, listener.wallMs()),
     run: (space, _, reply) => time(reply, space.wallMs),
   },
   {
     ...FAST,
     name: 'lastsave',
     summary: 'Answers with the present: all acknowledged writes are on disk.',
-    serve: ({ door }, _, reply) => reply.integer(Math.floor(door.wallMs() / 1000)),
+    serve: ({ listener }, _, reply) => reply.integer(Math.floor(listener.wallMs() / 1000)),
   },
   {
     ...FAST,

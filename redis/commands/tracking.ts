@@ -22,8 +22,8 @@ function modeOf(session: RedisSession, args: Args): TrackingMode {
     const value = i + 1 < args.count ? args.text(i + 1) : null
     if (option === 'REDIRECT' && value !== null && redirect === null) {
       redirect = integer(args, i + 1)
-      const { principal, door } = session
-      if (![...door.sessions].some((other) => other.id === redirect && other.principal === principal))
+      const { principal, listener } = session
+      if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
         throw new ReplyError('ERR The client ID you want redirect to does not exist')
       i++
     } else if (option === 'PREFIX' && value !== null) {
@@ -65,7 +65,7 @@ function refuseOverlap(provided: readonly string[], existing: readonly string[])
 }
 
 function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): void {
-  const { tracking } = session.door
+  const { tracking } = session.listener
   const wanted = args.upper(2)
   if (wanted === 'OFF') {
     session.caching = null
@@ -88,7 +88,7 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
 
 /** Lets CLIENT TRACKING ON wait for the feed, so that the client need not forget its first reads. */
 const track: Serve = (session, args, reply, mayWait) => {
-  const begun = mayWait && args.upper(2) === 'ON' ? session.door.changes.untilBegun() : null
+  const begun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
   if (begun === null) return setTracking(session, args, reply)
   return begun.then(() => (later) => setTracking(session, args, later))
 }

@@ -59,7 +59,7 @@ function exec(session: RedisSession): void {
   refuseWhatHasChanged(session, calls)
   // SCRIPT LOAD runs after the commands on keys, but an EVALSHA among them may need its script.
   for (const { command, args } of calls)
-    if (command.serve !== undefined) command.remember?.(args, session.door.host.scripts)
+    if (command.serve !== undefined) command.remember?.(args, session.listener.host.scripts)
   session.pipeline.addTransaction({
     requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
@@ -80,11 +80,11 @@ function showAll(
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  session.multi.loadTime = new TimeBudget(session.door.ports.scriptTimer)
-  const clock = new PieceClock(session.door.ports)
+  session.multi.loadTime = new TimeBudget(session.listener.ports.scriptTimer)
+  const clock = new PieceClock(session.listener.ports)
   let shown = 0
   for (const { command, args } of calls)
-    session.door.answer(reply, () => {
+    session.listener.answer(reply, () => {
       if (command.serve === undefined) done.show(shown++, reply)
       else if (reply.length - begun > LIMITS.outputBytesMax)
         throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)

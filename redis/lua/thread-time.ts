@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * Returns the processor time that this thread has used, in milliseconds. Where neither Node.js nor Linux
+ * Returns the CPU time that this thread has used, in milliseconds. Where neither Node.js nor Linux
  * tells it, that of the whole process stands in, which includes compilers and the store's writer.
  */
 export function threadTimeMs(): number {

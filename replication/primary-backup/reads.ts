@@ -6,7 +6,7 @@ import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean, answerHere, answerLater, failReads, isStillCleared } from '../../chain/read-path.ts'
 import { refuseRead } from '../../chain/read-request.ts'
 import { failure } from '../../chain/refusals.ts'
-import { leaseLives, type WaitingRead } from '../../chain/state.ts'
+import { isLeaseValid, type WaitingRead } from '../../chain/state.ts'
 import { holdsToken, weakRead } from '../../chain/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
 import { isPrimary, type PrimaryBackup } from './state.ts'
@@ -58,7 +58,7 @@ export function onClearedRead(star: PrimaryBackup, read: ClearedRead, out: Outbo
 }
 
 /** Only the primary decides what is committed, so that its clean store is the state. */
-const mayAnswer = (star: PrimaryBackup): boolean => isReadable(star) && leaseLives(star.replica)
+const mayAnswer = (star: PrimaryBackup): boolean => isReadable(star) && isLeaseValid(star.replica)
 
 /** Whether the primary has committed everything that its predecessor may have committed and shown. */
 const isReadable = ({ replica, readableFrom }: PrimaryBackup): boolean =>
@@ -72,13 +72,13 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
 }
 
 /**
- * Answers reads at the end of a turn. Without a lease, it asks the backups first. Later reads share the next
+ * Answers reads at the end of an iteration. Without a lease, it asks the backups first. Later reads share the next
  * round.
  */
 export function askBackups(star: PrimaryBackup, out: Outbox): void {
   const { replica, config } = star
   if (star.waitingReads.length === 0 || config === null || !isPrimary(star) || !isReadable(star)) return
-  if (leaseLives(replica)) return answer(star, star.waitingReads.splice(0), out)
+  if (isLeaseValid(replica)) return answer(star, star.waitingReads.splice(0), out)
   if (star.round !== null) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
   const query = ++star.rounds

@@ -75,7 +75,7 @@ export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): voi
       return retire(star, 'lost its coordinator session', out)
     case 'incarnation':
       onIncarnation(replica, event.incarnation, out)
-      return retire(star, 'begins another life', out)
+      return retire(star, 'begins another incarnation', out)
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
       return retire(star, 'has a failing disk', out)

@@ -10,7 +10,7 @@ import {
   writeKey,
   writeWriteCommand,
 } from '../../protocol/codec/command-fields.ts'
-import { beginBody } from '../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asRequestNumber, asSessionId, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
@@ -29,20 +29,27 @@ export type QuorumCommand =
   /** Deletes keys that the leader found expired, unless they have been written again. */
   | { readonly type: 'expire'; readonly wallMs: Millis; readonly keys: readonly Key[] }
   /** Deletes parts of collections that have ended. Every replica finds the same ones. */
-  | { readonly type: 'empty-graves' }
+  | { readonly type: 'empty-tombstones' }
   /** Ends client sessions that have been silent for too long. */
-  | { readonly type: 'lapse'; readonly sessions: readonly SessionId[] }
+  | { readonly type: 'expire-sessions'; readonly sessions: readonly SessionId[] }
 
 /**
  * `usersWrite` begins with its owner. Older logs contain writes without one. `orderedWrite` begins with its
  * owner, and its identity ends with the requests that it follows.
  */
-const KIND = { write: 0, expire: 1, lapse: 2, usersWrite: 3, 'empty-graves': 4, orderedWrite: 5 } as const
+const KIND = {
+  write: 0,
+  expire: 1,
+  'expire-sessions': 2,
+  usersWrite: 3,
+  'empty-tombstones': 4,
+  orderedWrite: 5,
+} as const
 /** Stands for "no session", because sessions start from 1. */
 const NO_SESSION = 0
 
 export function encodeCommand(command: QuorumCommand): Uint8Array {
-  const to = beginBody()
+  const to = beginPayload()
   const kind = kindOf(command)
   to.byte(kind)
   switch (command.type) {
@@ -63,9 +70,9 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
       to.millis(command.wallMs)
       to.list(command.keys, writeKey)
       break
-    case 'empty-graves':
+    case 'empty-tombstones':
       break
-    case 'lapse':
+    case 'expire-sessions':
       to.list(command.sessions, (each, session) => each.count(session))
       break
     default:
@@ -94,10 +101,10 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
     }
     case KIND.expire:
       return { type: 'expire', wallMs: reader.millis(), keys: reader.list(readKey) }
-    case KIND['empty-graves']:
-      return { type: 'empty-graves' }
-    case KIND.lapse:
-      return { type: 'lapse', sessions: reader.list((each) => asSessionId(each.count())) }
+    case KIND['empty-tombstones']:
+      return { type: 'empty-tombstones' }
+    case KIND['expire-sessions']:
+      return { type: 'expire-sessions', sessions: reader.list((each) => asSessionId(each.count())) }
     default:
       return unknownKind('command', kind)
   }

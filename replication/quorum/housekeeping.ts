@@ -6,7 +6,7 @@ import { Budget } from '../../chain/budget.ts'
 import type { CleanStore } from '../../chain/clean-store.ts'
 import { idleSessions } from '../../chain/idle-sessions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { GRAVES } from '../../protocol/collections.ts'
+import { TOMBSTONES } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -40,10 +40,10 @@ export class Housekeeping {
     const commands: QuorumCommand[] = []
     const keys = expiredKeys(store, new Budget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
-    if (store.hasParts && store.scan({ prefix: GRAVES, after: null, limit: 1 }).length > 0)
-      commands.push({ type: 'empty-graves' })
+    if (store.hasParts && store.scan({ prefix: TOMBSTONES, after: null, limit: 1 }).length > 0)
+      commands.push({ type: 'empty-tombstones' })
     const sessions = this.#idleSessions(store, limits, nowMs)
-    if (sessions.length > 0) commands.push({ type: 'lapse', sessions })
+    if (sessions.length > 0) commands.push({ type: 'expire-sessions', sessions })
     this.#pending = commands.length
     return commands
   }

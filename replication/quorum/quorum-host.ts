@@ -169,7 +169,7 @@ export class QuorumHost extends OutboxHost {
       holdsForeign: false,
       keys: store.keyCount,
       sessions: store.sessionCount,
-      leaseLives: leaseMs > 0,
+      isLeaseValid: leaseMs > 0,
       leaseMs,
       successor: null,
       predecessor: null,
@@ -183,7 +183,7 @@ export class QuorumHost extends OutboxHost {
     }
   }
 
-  // A life.
+  // An incarnation.
 
   restore(records: readonly LogRecord[]): void {
     this.#recovered = recover(this, this.#log, records)
@@ -284,7 +284,7 @@ export class QuorumHost extends OutboxHost {
 
   #onMessage(from: ServerId, message: ChainMessage): void {
     if (message.type !== 'other' || this.#raftHost === null) return
-    const decoded = this.#decoded(from, message.body)
+    const decoded = this.#decoded(from, message.payload)
     if (decoded === null || !this.#raftHost.raft.voters.includes(asMemberId(from))) return
     if (!this.mayHeed(decoded)) return
     this.#stepped((host) => {
@@ -298,9 +298,9 @@ export class QuorumHost extends OutboxHost {
     return !this.#withLease || this.#loyalty?.forbids(message, this.#nowMs) === false
   }
 
-  #decoded(from: ServerId, body: Uint8Array): RaftMessage | null {
+  #decoded(from: ServerId, payload: Uint8Array): RaftMessage | null {
     try {
-      return decodeRaftMessage(body)
+      return decodeRaftMessage(payload)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       this.note(`${from} sends what is no message of Raft: ${error.message}`)
@@ -314,7 +314,7 @@ export class QuorumHost extends OutboxHost {
     this.#stepped((host) => {
       host.propose(commands)
       this.#reads.ask((id) => host.askRead(id))
-      host.endTurn()
+      host.endIteration()
     })
   }
 
@@ -429,7 +429,7 @@ export class QuorumHost extends OutboxHost {
       this.send(asServerId(to), {
         type: 'other',
         epoch: epochOf(message.term),
-        body: encodeRaftMessage(message),
+        payload: encodeRaftMessage(message),
       }),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index }) => {
@@ -441,10 +441,10 @@ export class QuorumHost extends OutboxHost {
     readReady: (id) => this.committed.run(() => this.#reads.onReady(id), { mayBeLong: false }),
     readRefused: (id) => this.#reads.onRefused(id),
     roleChanged: (role, term, leader) => this.#onRole(role, term, leader),
-    restore: ({ meta, body }) => {
+    restore: ({ meta, payload }) => {
       this.note(`takes over the leader's state at ${meta.lastIndex}`)
       this.#log.awaitState()
-      replaceStore(this.store, body, meta)
+      replaceStore(this.store, payload, meta)
       this.flushStore()
     },
     touched: () => {}, // the server ends the turn after each step

@@ -33,12 +33,12 @@ export class QuorumLog implements RecordLog {
     return this.#last
   }
 
-  append(type: number, body: Uint8Array): number {
+  append(type: number, payload: Uint8Array): number {
     this.#last++
-    const bytes = new Uint8Array(1 + body.length)
+    const bytes = new Uint8Array(1 + payload.length)
     bytes[0] = type
-    bytes.set(body, 1)
-    const record = { type: 'other', to: { epoch: EPOCH, seq: asSeq(this.#last) }, body: bytes } as const
+    bytes.set(payload, 1)
+    const record = { type: 'other', to: { epoch: EPOCH, seq: asSeq(this.#last) }, payload: bytes } as const
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
@@ -87,10 +87,10 @@ export class QuorumLog implements RecordLog {
     let found: WalRecord[] = []
     for (const record of records) {
       if (record.type !== 'other') continue
-      const type = record.body[0] ?? 0
+      const type = record.payload[0] ?? 0
       this.#last = record.to.seq
       if (type === FORGET) found = found.filter((one) => one.type === RECORD_TYPES['hard-state'])
-      else found.push({ type, payload: record.body.subarray(1), position: record.to.seq })
+      else found.push({ type, payload: record.payload.subarray(1), position: record.to.seq })
     }
     return found
   }

@@ -10,11 +10,11 @@ export interface WaitingRead {
 }
 
 /**
- * Strong reads that wait for an index. Those of one turn share a question, and the core lets several turns
+ * Strong reads that wait for an index. Those of one iteration share a question, and the core lets several turns
  * share a round.
  */
 export class ReadRounds {
-  /** Reads of this turn, and refused ones. */
+  /** Reads of this iteration, and refused ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []
   readonly #asked = new Map<ReadId, readonly WaitingRead[]>()
@@ -29,7 +29,7 @@ export class ReadRounds {
     this.#gathered.push(read)
   }
 
-  /** Makes the question for the core at the end of a turn, if there is one. */
+  /** Makes the question for the core at the end of an iteration, if there is one. */
   ask(): ReadId | null {
     if (this.#gathered.length === 0) return null
     const id = asReadId(++this.#ids)

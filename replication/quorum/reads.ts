@@ -103,7 +103,7 @@ export class QuorumReads {
     return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
   }
 
-  /** Called at the end of a turn. */
+  /** Called at the end of an iteration. */
   ask(question: (id: ReadId) => void): void {
     const id = this.#rounds.ask()
     if (id === null) return

@@ -6,11 +6,11 @@
 import { Budget } from '../../chain/budget.ts'
 import type { CleanStore } from '../../chain/clean-store.ts'
 import { evaluate } from '../../chain/evaluate.ts'
-import { deadKeys, gravesFor } from '../../chain/graves.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProcedureState, Procedures } from '../../chain/procedures.ts'
 import { failure } from '../../chain/refusals.ts'
 import { shareOf } from '../../chain/session-places.ts'
+import { deadKeys, tombstonesFor } from '../../chain/tombstones.ts'
 import { refuseUnlessLogged } from '../../chain/write-order.ts'
 import { openingOf, originOf } from '../../chain/write-path.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
@@ -52,17 +52,17 @@ export function applied(
       return appliedWrite(store, at, command, rules)
     case 'expire': {
       const isDue = (key: Key) => isExpired(store.get(key), command.wallMs)
-      const writes = withGraves(store, command.keys.filter(isDue).map(tombstone))
+      const writes = withTombstones(store, command.keys.filter(isDue).map(tombstone))
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
-    case 'empty-graves': {
+    case 'empty-tombstones': {
       const writes = deadKeys(store, new Budget(rules.limits), { from: null, isOwn: null }).keys.map(
         tombstone,
       )
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
-    case 'lapse':
-      return { entry: { ...emptyEntry(at), sessions: { lapses: command.sessions } }, answer: null }
+    case 'expire-sessions':
+      return { entry: { ...emptyEntry(at), sessions: { expired: command.sessions } }, answer: null }
     default:
       return unreachable(command)
   }
@@ -76,9 +76,9 @@ const emptyEntry = ({ epoch, seq }: Position): Entry => ({
   sessions: null,
 })
 
-function withGraves(store: CleanStore, writes: readonly Write[]): readonly Write[] {
-  const graves = gravesFor(writes, (key) => store.get(key))
-  return graves.length === 0 ? writes : [...writes, ...graves]
+function withTombstones(store: CleanStore, writes: readonly Write[]): readonly Write[] {
+  const tombstones = tombstonesFor(writes, (key) => store.get(key))
+  return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
 const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
@@ -93,13 +93,13 @@ function appliedWrite(
   const refusal = opens ? refuseSession(store, owner, limits) : null
   const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
   if (known !== null) return { entry: emptyEntry(at), answer: known }
-  const lapsed = new Set<Key>()
+  const expired = new Set<Key>()
   const state: ProcedureState = {
     isRepeated: true,
     newest: (key) => {
       const newest = store.get(key)
       if (!isExpired(newest, wallMs)) return newest
-      lapsed.add(key)
+      expired.add(key)
       return null
     },
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
@@ -112,13 +112,13 @@ function appliedWrite(
     call: (call) => procedures(call, state),
     ...state,
   })
-  for (const { key } of writes) lapsed.delete(key)
+  for (const { key } of writes) expired.delete(key)
   const entry: Entry = {
     epoch: at.epoch,
     seq: at.seq,
     origin: identity === null ? null : originOf(identity, result),
     // A command that finds an expired key deletes it, so that no replica shows it later.
-    writes: withGraves(store, lapsed.size === 0 ? writes : [...writes, ...[...lapsed].map(tombstone)]),
+    writes: withTombstones(store, expired.size === 0 ? writes : [...writes, ...[...expired].map(tombstone)]),
     sessions: opens ? openingOf(owner) : null,
   }
   return { entry, answer: result }
@@ -127,7 +127,7 @@ function appliedWrite(
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
   const own = store.sessionUse(owner).count
   const hasPlace = own < shareOf(owner, own, store.sessionCount, limits.sessionsMax)
-  return hasPlace ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones lapse`)
+  return hasPlace ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
 }
 
 /**
@@ -143,7 +143,10 @@ function answerWithout(
   const { session, requestNumber, answeredBelow } = identity
   const results = store.results(session)
   if (results?.owner !== owner)
-    return failure('SESSION_LAPSED', `client session ${session} lapsed after being idle, or never was yours`)
+    return failure(
+      'SESSION_EXPIRED',
+      `client session ${session} expired after being idle, or never was yours`,
+    )
   const first = results.result(requestNumber)
   if (first !== null) return first
   if (requestNumber < results.answeredBelow) {

@@ -3,20 +3,20 @@
  * arrays: each is a byte for its kind, and then the value.
  */
 import { fromWire, type RaftMessage, toWire } from '../../coordinator/raft/messages.ts'
-import { beginBody, type FieldWriter } from '../../protocol/codec/field-writer.ts'
+import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
 
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 
 export function encodeRaftMessage(message: RaftMessage): Uint8Array {
-  const to = beginBody()
+  const to = beginPayload()
   writeValue(to, toWire(message))
   return to.end()
 }
 
 /** @throws {CodecError} the bytes do not come from `encodeRaftMessage`. */
-export function decodeRaftMessage(body: Uint8Array): RaftMessage {
-  const reader = new FieldReader(body)
+export function decodeRaftMessage(payload: Uint8Array): RaftMessage {
+  const reader = new FieldReader(payload)
   const message = fromWire(readValue(reader))
   reader.end()
   if (message === null) throw new CodecError('not a message of Raft')

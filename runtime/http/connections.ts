@@ -11,7 +11,7 @@ interface Connection {
 }
 
 /**
- * Connections of the http door. If there are too many, the one that has been silent for longest is closed,
+ * Connections of the http listener. If there are too many, the one that has been silent for longest is closed,
  * but never one with an unanswered request. So a client that keeps many connections open does not lock out
  * others.
  */

@@ -1,4 +1,4 @@
-/** The http door, which shows whether a process is well, and what it is doing. */
+/** The http listener, which shows whether a process is well, and what it is doing. */
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
@@ -20,7 +20,7 @@ const CONNECTIONS_MAX = 256
  */
 const UNANSWERED_MAX = 8
 
-interface HttpDoorOptions {
+interface HttpListenerOptions {
   readonly host: string
   /** 0 takes a free port. */
   readonly port: number
@@ -58,7 +58,7 @@ export type Route = (request: IncomingMessage, response: ServerResponse, query: 
 const REALM = { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' }
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
-export interface HttpDoor {
+export interface HttpListener {
   readonly port: number
   close(): Promise<void>
 }
@@ -68,7 +68,7 @@ export interface HttpDoor {
  * and `GET /status` (JSON). The latter two need a user if there are `logins`.
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
-export async function openHttpDoor(options: HttpDoorOptions): Promise<HttpDoor> {
+export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
   const connections = new HttpConnections(options.connectionsMax ?? CONNECTIONS_MAX)
   let metrics: Promise<MetricsPage> | null = null
   const server = createHttpServer(options.tls ?? null, (request, response) => {
@@ -137,7 +137,7 @@ async function admit(
 ): Promise<Principal | null> {
   const said = credentialsIn(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''
-  const result = said === null ? 'refused' : await logins.check({ ...said, remote, door: 'http' })
+  const result = said === null ? 'refused' : await logins.check({ ...said, remote, listener: 'http' })
   if (typeof result !== 'string') return result
   if (result === 'busy')
     response

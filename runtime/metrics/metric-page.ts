@@ -9,32 +9,32 @@ type Labels = Readonly<Record<string, string>>
 export type Row = readonly [Labels, number]
 
 /** Numbers with their labels, or a single one; null if there is none. */
-type Rows<Sight> = (sight: Sight) => number | null | readonly Row[]
+type Rows<View> = (view: View) => number | null | readonly Row[]
 
 /** A number, or histogram, that is read from the result of `look`. */
-export type Family<Sight> =
+export type Family<View> =
   | {
       readonly type: 'counter' | 'gauge'
       readonly name: string
       readonly help: string
-      readonly rows: Rows<Sight>
+      readonly rows: Rows<View>
     }
   | {
       readonly type: 'histogram'
       /** The name must say seconds, as Prometheus wants it. */
       readonly name: string
       readonly help: string
-      readonly times: (sight: Sight) => readonly (readonly [Labels, LatencyHistogram])[]
+      readonly times: (view: View) => readonly (readonly [Labels, LatencyHistogram])[]
     }
 
-export const gauge = <Sight>(name: string, help: string, rows: Rows<Sight>): Family<Sight> => ({
+export const gauge = <View>(name: string, help: string, rows: Rows<View>): Family<View> => ({
   type: 'gauge',
   name,
   help,
   rows,
 })
 
-export const counter = <Sight>(name: string, help: string, rows: Rows<Sight>): Family<Sight> => ({
+export const counter = <View>(name: string, help: string, rows: Rows<View>): Family<View> => ({
   type: 'counter',
   name,
   help,
@@ -51,17 +51,17 @@ const BOUNDS_MS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1
 const LOOP_SAMPLE_MS = 50
 
 /** The answer to `GET /metrics`. */
-export class MetricPage<Sight> {
+export class MetricPage<View> {
   readonly #registry = new Registry()
-  readonly #families: readonly Family<Sight>[]
-  readonly #look: () => Sight
+  readonly #families: readonly Family<View>[]
+  readonly #look: () => View
   readonly #numbers = new Map<string, Counter | Gauge>()
   readonly #times = new Map<string, CollectedHistogram>()
 
   #asked = false
 
   /** @param look - returns the data for all families; called once for each page. */
-  constructor(families: readonly Family<Sight>[], look: () => Sight) {
+  constructor(families: readonly Family<View>[], look: () => View) {
     this.#families = families
     this.#look = look
     const registers = [this.#registry]
@@ -87,15 +87,15 @@ export class MetricPage<Sight> {
       this.#asked = true
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LOOP_SAMPLE_MS })
     }
-    const sight = this.#look()
+    const view = this.#look()
     for (const family of this.#families) {
       if (family.type === 'histogram') {
         const collected = this.#times.get(family.name)
-        if (collected !== undefined) collected.rows = family.times(sight)
+        if (collected !== undefined) collected.rows = family.times(view)
       } else {
         const metric = this.#numbers.get(family.name)
         metric?.reset()
-        const rows = family.rows(sight)
+        const rows = family.rows(view)
         if (typeof rows === 'number') metric?.inc(rows)
         else for (const [labels, value] of rows ?? []) metric?.inc(labels, value)
       }
@@ -105,7 +105,7 @@ export class MetricPage<Sight> {
 }
 
 /** All labels of any family. The library refuses others. */
-const LABELS = ['chain', 'door', 'code', 'role', 'successor', 'member', 'operation']
+const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation']
 
 /** A histogram with counts that were collected elsewhere. */
 class CollectedHistogram extends Histogram {

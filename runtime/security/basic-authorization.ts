@@ -1,4 +1,4 @@
-/** Makes the header `authorization` (RFC 7617) for clients of http doors. */
+/** Makes the header `authorization` (RFC 7617) for clients of http listeners. */
 
 import { MEMBER } from '../../protocol/access.ts'
 import type { Credentials } from '../../transport/node-scram.ts'

@@ -12,7 +12,7 @@ import { CERTIFIED_TREE, type TreeAccess, type TreeSecret, treeAccess } from './
 import { Users } from './users.ts'
 
 interface GuardSecret extends TreeSecret {
-  /** The password of the user `member`, with which processes read each other's http doors. */
+  /** The password of the user `member`, with which processes read each other's http listeners. */
   readonly httpPassword: string
 }
 

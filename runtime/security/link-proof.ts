@@ -52,6 +52,6 @@ export function noteBroker(transport: string, logger: Logger): void {
   if (transport !== 'tcp')
     logger.warn(
       {},
-      'over nats the links of this process prove nothing: who may speak for a server is for the accounts of the broker to decide. The secret protects the other doors',
+      'over nats the links of this process prove nothing: who may speak for a server is for the accounts of the broker to decide. The secret protects the other listeners',
     )
 }

@@ -35,8 +35,8 @@ export interface Claim {
   readonly password: string
   /** The address without the port. */
   readonly remote: string
-  /** The door, for the log. */
-  readonly door: 'redis' | 'http'
+  /** The listener, for the log. */
+  readonly listener: 'redis' | 'http'
 }
 
 /**
@@ -77,7 +77,7 @@ export class Logins {
   /** Wrong logins since the last right one, by network. */
   readonly #wrong = new Map<string, number>()
   /**
-   * Waiting logins, the newest last. The doors limit their number: they limit connections without a login.
+   * Waiting logins, the newest last. The listeners limit their number: they limit connections without a login.
    */
   readonly #turns: Turn[] = []
   #checks = 0
@@ -126,7 +126,7 @@ export class Logins {
     const network = networkOf(claim.remote)
     const found = this.#options.users.find(claim.name)
     await this.#turn(rank)
-    const principal = await this.#derive(claim, found).finally(() => this.#endTurn())
+    const principal = await this.#derive(claim, found).finally(() => this.#endIteration())
     const wrong = this.#wrong.get(network) ?? 0
     this.#wrong.delete(network)
     if (principal !== null) {
@@ -137,9 +137,9 @@ export class Logins {
     const [oldest] = this.#wrong.keys()
     if (this.#wrong.size > WRONG_NETWORKS_MAX && oldest !== undefined) this.#wrong.delete(oldest)
     const { logger, refusalMs = REFUSAL_MS } = this.#options
-    const { name, remote, door } = claim
+    const { name, remote, listener } = claim
     logger.warn(
-      { user: name.slice(0, NAME_SHOWN), remote, door },
+      { user: name.slice(0, NAME_SHOWN), remote, listener },
       'login refused: no such user, or not his password',
     )
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
@@ -150,20 +150,20 @@ export class Logins {
   #turn(rank: number): Promise<void> {
     return new Promise((begin) => {
       this.#turns.push({ rank, begin })
-      this.#nextTurn()
+      this.#nextIteration()
     })
   }
 
-  #endTurn(): void {
+  #endIteration(): void {
     this.#checks--
-    this.#nextTurn()
+    this.#nextIteration()
   }
 
   /**
    * Lets the next login begin. Among equal ranks the newest comes first, so that a crowd before it does not
    * delay it.
    */
-  #nextTurn(): void {
+  #nextIteration(): void {
     if (this.#checks >= CHECKS_MAX || this.#turns.length === 0) return
     let first = this.#turns.length - 1
     for (let i = first - 1; i >= 0; i--)

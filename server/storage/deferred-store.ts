@@ -12,7 +12,7 @@ import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
-/** A store that nobody reads applies this much at a time, which costs less than a little in each turn. */
+/** A store that nobody reads applies this much at a time, which costs less than a little in each iteration. */
 const GATHERED_BYTES = 128 * 1024
 
 /**
@@ -36,7 +36,7 @@ export class DeferredStore implements DurableStore {
     this.#bytes += entryBytes(entry)
   }
 
-  endTurn(): void {
+  endIteration(): void {
     if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.catchUp()
   }
 

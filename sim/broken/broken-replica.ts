@@ -3,7 +3,7 @@ import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean } from '../../chain/read-path.ts'
 import { refuseRead } from '../../chain/read-request.ts'
 import { GIVEN_KEY } from '../../chain/slot-records.ts'
-import { leaseLives, type Replica, selfMember } from '../../chain/state.ts'
+import { isLeaseValid, type Replica, selfMember } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
@@ -96,6 +96,6 @@ export function showingOldClean(replica: Replica, event: ReplicaEvent, step: Ste
 
 function isDirtyRead(replica: Replica, event: ReplicaEvent): event is Read {
   if (event.type !== 'read' || event.options.consistency.type !== 'strong') return false
-  if (event.command.type !== 'get' || !leaseLives(replica)) return false
+  if (event.command.type !== 'get' || !isLeaseValid(replica)) return false
   return event.command.keys.some((key) => replica.log.isDirty(key))
 }

@@ -20,7 +20,7 @@ export const CHAIN_RULES = {
     replica: { ignoresLease: 'always' },
     source: {
       file: 'chain/read-path.ts',
-      find: '  leaseLives(replica) && (isTail(replica)',
+      find: '  isLeaseValid(replica) && (isTail(replica)',
       replace: '  (isTail(replica)',
       noticed: { by: 9, within: 30 },
     },
@@ -30,7 +30,7 @@ export const CHAIN_RULES = {
     replica: { ignoresLease: 'for-version-queries' },
     source: {
       file: 'chain/read-path.ts',
-      find: 'replica.serving && leaseLives(replica) && selfMember(replica)?.leaving === false',
+      find: 'replica.serving && isLeaseValid(replica) && selfMember(replica)?.leaving === false',
       replace: 'replica.serving && selfMember(replica)?.leaving === false',
       noticed: { by: 26, within: 30 },
     },
@@ -39,7 +39,7 @@ export const CHAIN_RULES = {
     rule: 'a replica that asked the tail looks at its lease again when the answer comes',
     source: {
       file: 'chain/read-path.ts',
-      find: '  if (commit === null || !leaseLives(replica)) {',
+      find: '  if (commit === null || !isLeaseValid(replica)) {',
       replace: '  if (commit === null) {',
       noticed: { by: 5, within: 30 },
     },
@@ -48,8 +48,8 @@ export const CHAIN_RULES = {
     rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
     source: {
       file: 'server/membership.ts',
-      find: 'life.lease.renewed({ sentAtMs, ',
-      replace: 'life.lease.renewed({ sentAtMs: this.#server.clock.nowMs(), ',
+      find: 'incarnation.lease.renewed({ sentAtMs, ',
+      replace: 'incarnation.lease.renewed({ sentAtMs: this.#server.clock.nowMs(), ',
       noticed: { by: 1, within: 10 },
     },
   },
@@ -227,8 +227,8 @@ export const CHAIN_RULES = {
     rule: 'a leaving tail names no commit point',
     source: {
       file: 'chain/read-path.ts',
-      find: 'leaseLives(replica) && selfMember(replica)?.leaving === false\n',
-      replace: 'leaseLives(replica)\n',
+      find: 'isLeaseValid(replica) && selfMember(replica)?.leaving === false\n',
+      replace: 'isLeaseValid(replica)\n',
       noticed: { by: 2, within: 60 },
       faults: 'operator',
     },
@@ -287,8 +287,8 @@ export const CHAIN_RULES = {
       noticed: { by: 1, within: 30 },
     },
   },
-  'hashes-without-graves': {
-    rule: 'whatever ends a hash leaves a grave, by which the head deletes its fields',
+  'hashes-without-tombstones': {
+    rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
     source: {
       file: 'chain/write-path.ts',
       find: 'replica.store.hasParts || replica.log.hasParts',
@@ -300,8 +300,8 @@ export const CHAIN_RULES = {
     rule: 'only its owner can use a client session',
     source: {
       file: 'chain/write-path.ts',
-      find: ' === owner\n  if (replica.log.lapsesSession',
-      replace: ' !== null\n  if (replica.log.lapsesSession',
+      find: ' === owner\n  if (replica.log.expiresSession',
+      replace: ' !== null\n  if (replica.log.expiresSession',
       noticed: { by: 2, within: 10 },
     },
   },
@@ -315,8 +315,8 @@ export const CHAIN_RULES = {
       noticed: { by: 9, within: 40 },
     },
   },
-  'earlier-life-counts': {
-    rule: 'a configuration that names an earlier life of a server does not count for this life',
+  'earlier-incarnation-counts': {
+    rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',
     source: {
       file: 'chain/state.ts',
       find: 'named?.incarnation === incarnation ? named : null',

@@ -39,7 +39,7 @@ export const DELEGATION_RULES = {
     },
   },
   'restart-forgets-delegations': {
-    rule: 'a restarted server waits for the delegations of its earlier life before it registers',
+    rule: 'a restarted server waits for the delegations of its earlier incarnation before it registers',
     source: {
       file: 'server/data-server.ts',
       find: 'ports.memory?.delegated === true',

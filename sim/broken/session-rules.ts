@@ -16,7 +16,7 @@ export const SESSION_RULES = {
     rule: 'renewals of the old session give no lease while the registration is about to move',
     source: {
       file: 'server/membership.ts',
-      find: "    if (life.change === 'without lease') return\n",
+      find: "    if (incarnation.change === 'without lease') return\n",
       replace: '',
       noticed: { by: 16, within: 60 },
       faults: 'session-timeout',

@@ -143,7 +143,7 @@ export const SLOT_RULES = {
       noticed: { exploring: `${ALONE} --power-cuts 1` },
     },
   },
-  'page-of-another-life': {
+  'page-of-another-incarnation': {
     rule: 'a page of slots counts only in the epoch in which it was asked for',
     source: {
       file: 'chain/slot-target.ts',

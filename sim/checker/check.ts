@@ -7,7 +7,7 @@ import { keyValueModel, registerModel } from './models/key-value.ts'
 import type { Model, Part } from './models/model.ts'
 import type { ModelName, Operation } from './operations.ts'
 import { Search, type SearchResult, search } from './search.ts'
-import { NOT_JUDGED, type PartVerdict, type Verdict, worstOf } from './verdict.ts'
+import { NOT_CHECKED, type PartVerdict, type Verdict, worstOf } from './verdict.ts'
 import { checkZnodes } from './znodes/check-znodes.ts'
 
 interface CheckOptions {
@@ -36,7 +36,7 @@ const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, Model>> = {
  * @returns `unknown` where a limit ended the search too early.
  *
  * @example
- * const { judgement } = check(operations, { model: 'key-value', limits: { configurationsMax: 1_000_000 } })
+ * const { conclusion } = check(operations, { model: 'key-value', limits: { configurationsMax: 1_000_000 } })
  */
 export function check(operations: readonly Operation[], options: CheckOptions): Verdict {
   const { model: name, partition = true, initial = null, limits = {} } = options
@@ -45,7 +45,7 @@ export function check(operations: readonly Operation[], options: CheckOptions): 
     name === 'znodes'
       ? checkZnodes(operations, partition, budget)
       : checkParts(MODELS[name], operations, { partition, initial, budget })
-  return { judgement: worstOf(verdicts), model: name, operations: operations.length, parts: verdicts }
+  return { conclusion: worstOf(verdicts), model: name, operations: operations.length, parts: verdicts }
 }
 
 function checkParts(
@@ -56,12 +56,12 @@ function checkParts(
   const parts = how.partition ? model.partition(operations) : [{ name: 'all', operations }]
   const trials = parts.map((part) => new Trial(model, part, how.initial, how.budget))
   const smallestFirst = [...trials].sort((a, b) => a.part.operations.length - b.part.operations.length)
-  judgeInTurns(smallestFirst)
+  checkInSlices(smallestFirst)
   return trials.map((trial) => trial.verdict())
 }
 
 /** Ends as soon as one part is known to be wrong, however long the others would take. */
-function judgeInTurns(trials: readonly Trial[]): void {
+function checkInSlices(trials: readonly Trial[]): void {
   for (let turn = TURN_CONFIGURATIONS; trials.some(({ found }) => found === null); turn *= 2)
     for (const trial of trials) if (trial.advance(turn)?.outcome === 'not-linearizable') return
 }
@@ -98,12 +98,12 @@ class Trial {
 
   verdict(): PartVerdict {
     const { part } = this
-    const found = this.found ?? this.#search.giveUp(NOT_JUDGED)
+    const found = this.found ?? this.#search.giveUp(NOT_CHECKED)
     const isWrong = found.outcome === 'not-linearizable'
     const explained = isWrong ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
       name: part.name,
-      judgement: found.outcome,
+      conclusion: found.outcome,
       reason: found.limit ?? explained?.reason ?? null,
       operations: part.operations,
       longestPrefix: found.path.map((index) => this.#plan.operations[index]?.id ?? -1),
@@ -136,7 +136,7 @@ function explain(
     spent += found.configurations
     return found.outcome === 'not-linearizable'
   }
-  // Independent keys are judged together only on request. One of them is enough for the explanation.
+  // Independent keys are checked together only on request. One of them is enough for the explanation.
   const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
   const smallest = shrink(culprit?.operations ?? part.operations, fails)
   return { reason: reasonOf(part.operations, smallest, initial), smallest }

@@ -1,39 +1,39 @@
 import type { ModelName, Operation } from './operations.ts'
 
-export type Judgement = 'linearizable' | 'not-linearizable' | 'unknown'
+export type Conclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
-/** The judgement on a whole: one violation outweighs everything else, and one doubt all parts without one. */
-export function worstOf(parts: readonly { readonly judgement: Judgement }[]): Judgement {
-  const has = (wanted: Judgement) => parts.some(({ judgement }) => judgement === wanted)
+/** The conclusion on a whole: one violation outweighs everything else, and one doubt all parts without one. */
+export function worstOf(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
+  const has = (wanted: Conclusion) => parts.some(({ conclusion }) => conclusion === wanted)
   return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'
 }
 
-/** The result of a judgement. It is `unknown` where a limit ended the search; `reason` names the limit. */
+/** The result of a conclusion. It is `unknown` where a limit ended the search; `reason` names the limit. */
 export interface Verdict {
-  readonly judgement: Judgement
+  readonly conclusion: Conclusion
   readonly model: ModelName
   readonly operations: number
-  /** The parts that were judged by themselves (a key, or the whole history), in order. */
+  /** The parts that were checked by themselves (a key, or the whole history), in order. */
   readonly parts: readonly PartVerdict[]
 }
 
 /** The verdict on several histories that have nothing in common. */
 export const allOf = (model: ModelName, verdicts: readonly Verdict[]): Verdict => ({
-  judgement: worstOf(verdicts),
+  conclusion: worstOf(verdicts),
   model,
   operations: verdicts.reduce((sum, { operations }) => sum + operations, 0),
   parts: verdicts.flatMap(({ parts }) => parts),
 })
 
 /** The `reason` of a part that was left undecided, because another part had decided the whole verdict. */
-export const NOT_JUDGED = 'not judged, because another part is not linearizable'
+export const NOT_CHECKED = 'not checked, because another part is not linearizable'
 
 export interface PartVerdict {
   /** The key, or `all`. */
   readonly name: string
-  readonly judgement: Judgement
+  readonly conclusion: Conclusion
   /**
-   * The limit where the judgement is `unknown`, the mistake in words where it is `not-linearizable`,
+   * The limit where the conclusion is `unknown`, the mistake in words where it is `not-linearizable`,
    * otherwise null.
    */
   readonly reason: string | null

@@ -2,7 +2,7 @@
 export interface FurtherClient {
   /** The name of its process. */
   readonly name: string
-  /** Begins its next life. */
+  /** Begins its next incarnation. */
   start(): void
   /** Sends about so many requests at once, if it has any to send. */
   burst(requests: number): void

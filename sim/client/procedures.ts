@@ -11,7 +11,7 @@ import {
   writeWriteCommand,
   writeWriteResult,
 } from '../../protocol/codec/command-fields.ts'
-import { beginBody } from '../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
 import { MEMBERS, partsOf, rootOf, rootToBytes } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -25,7 +25,7 @@ export function asProcedure<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
-  const to = beginBody()
+  const to = beginPayload()
   to.flag(inHashes)
   writeWriteCommand(to, command as WriteCommand)
   // Like a script, a read declares only its first key.
@@ -43,7 +43,7 @@ export function simProcedures({ keys, procedure }: Call, state: ProcedureState):
   const newest: ProcedureState['newest'] = (key) => (hashes ?? state).newest(key)
   const ground = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noProcedures }
   const { writes, result } = evaluate(command, ground)
-  const to = beginBody()
+  const to = beginPayload()
   writeWriteResult(to, result)
   const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [mutationOf(write)])
   return { writes: changes, reply: to.end() }

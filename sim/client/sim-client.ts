@@ -4,7 +4,7 @@ import { type ClientState, createClientState } from '../../client/core/state.ts'
 import { step } from '../../client/core/step.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
-import { encodeClientBodies } from '../../protocol/codec/client-codec.ts'
+import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
@@ -13,7 +13,7 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import { STORE_DOOR } from '../server/sim-data-server.ts'
+import { STORE_LISTENER } from '../server/sim-data-server.ts'
 
 interface SimClientOptions {
   readonly network: Network
@@ -66,7 +66,7 @@ export class SimClient implements ClientOutbox {
     this.#losses = options.process.rng.fork('lost recalls')
   }
 
-  /** Begins a life. It knows nothing of earlier ones. */
+  /** Begins an incarnation. It knows nothing of earlier ones. */
   boot(): void {
     const { network, process, servers, exactlyOnce, caches } = this.#options
     const { sessionWindowMax = CLIENT_LIMITS.sessionWindowMax } = this.#options
@@ -74,7 +74,7 @@ export class SimClient implements ClientOutbox {
       process.onCrash(() => this.#ended())
       this.#state = createClientState({
         bootstrap: servers,
-        rng: process.rng.fork(`core ${process.life}`),
+        rng: process.rng.fork(`core ${process.incarnation}`),
         zone: null,
         exactlyOnce,
         limits: { ...CLIENT_LIMITS, sessionWindowMax },
@@ -83,10 +83,10 @@ export class SimClient implements ClientOutbox {
       this.#transport = new SimTransport({
         network,
         process,
-        door: STORE_DOOR,
+        listener: STORE_LISTENER,
         listens: false,
         events: {
-          onBody: (from, body) => this.#onBody(from, body),
+          onPayload: (from, payload) => this.#onPayload(from, payload),
           onDown: (peer, reason) => this.#step({ type: 'down', nowMs: this.#now(), peer, reason }),
         },
       })
@@ -123,7 +123,7 @@ export class SimClient implements ClientOutbox {
     const batch = this.#batches.get(to)
     if (batch !== undefined) batch.push(message)
     else this.#batches.set(to, [message])
-    this.process.atTurnEnd(this.#endTurn)
+    this.process.atIterationEnd(this.#endIteration)
   }
 
   /** Here the names of processes are their addresses. */
@@ -152,8 +152,8 @@ export class SimClient implements ClientOutbox {
     return asMillis(this.process.nowMs())
   }
 
-  #onBody(from: string, body: unknown): void {
-    const batch = body instanceof Uint8Array ? decodeBatch(body) : (body as Batch)
+  #onPayload(from: string, payload: unknown): void {
+    const batch = payload instanceof Uint8Array ? decodeBatch(payload) : (payload as Batch)
     if (batch.type !== 'server') throw new Error(`${from} sends a ${batch.type} batch to a client`)
     this.process.note('server', () => `${from}: ${batch.messages.map(({ type }) => type).join(', ')}`)
     const nowMs = this.#now()
@@ -163,15 +163,15 @@ export class SimClient implements ClientOutbox {
     }
   }
 
-  readonly #endTurn = (): void => {
+  readonly #endIteration = (): void => {
     const batches = this.#batches
     this.#batches = new Map()
     for (const [to, messages] of batches) {
       const cluster = this.#state?.routing.clusterId ?? undefined
-      const bodies = this.#options.codec
-        ? encodeClientBodies(messages, cluster)
+      const payloads = this.#options.codec
+        ? encodeClientPayloads(messages, cluster)
         : [{ type: 'client', cluster, messages }]
-      for (const body of bodies) this.#transport?.send(to, body)
+      for (const payload of payloads) this.#transport?.send(to, payload)
     }
   }
 

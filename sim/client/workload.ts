@@ -11,11 +11,11 @@ import type { KeyGroup, KeyGroups } from './key-groups.ts'
 import { type Drawn, draw, drawConsistency, drawGet, getOf, outputOf } from './kv-operations.ts'
 import { answerOf, asProcedure } from './procedures.ts'
 import type { SimClient } from './sim-client.ts'
-import { type CommittedHistory, WeakReadJudge } from './weak-reads.ts'
+import { type CommittedHistory, WeakReadChecker } from './weak-reads.ts'
 
 /** A client, and the process in which it runs. */
 export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
-  readonly process: Pick<SimProcess, 'name' | 'alive' | 'life' | 'timers' | 'note' | 'onCrash'>
+  readonly process: Pick<SimProcess, 'name' | 'alive' | 'incarnation' | 'timers' | 'note' | 'onCrash'>
 }
 
 interface WorkloadOptions {
@@ -60,12 +60,12 @@ interface LogicalProcess {
   name: string
   names: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
-  /** The life of the client in which its operation began. Ends and pauses of earlier lives are ignored. */
-  life: number
+  /** The incarnation of the client in which its operation began. Ends and pauses of earlier lives are ignored. */
+  incarnation: number
 }
 
 /**
- * The work of one client: it draws operations by its dice, lets the real client carry them out, and
+ * The work of one client: it draws operations by its rng, lets the real client carry them out, and
  * records the answers.
  */
 export class Workload {
@@ -81,9 +81,9 @@ export class Workload {
   readonly #procedureRng: Rng
   readonly #againRng: Rng
   #thinkMs: readonly [number, number]
-  #judge: WeakReadJudge | null = null
+  #judge: WeakReadChecker | null = null
   #values = 0
-  #life = 0
+  #incarnation = 0
   #finishing = false
 
   constructor(options: WorkloadOptions) {
@@ -97,7 +97,7 @@ export class Workload {
     this.#history = options.history
     this.#thinkMs = options.thinkMs
     const { name } = options.client.process
-    this.#processes = [{ number: 0, name: `${name}/0`, names: 1, open: null, life: 0 }]
+    this.#processes = [{ number: 0, name: `${name}/0`, names: 1, open: null, incarnation: 0 }]
   }
 
   /** Boots the client and begins. It is called again after a crash of the client's process. */
@@ -106,10 +106,11 @@ export class Workload {
     const { process } = this.#client
     process.onCrash(() => this.#abandon())
     const { committed } = this.#options
-    this.#judge = committed === null ? null : new WeakReadJudge(`${process.name}.${process.life}`, committed)
-    this.#life++
+    this.#judge =
+      committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
+    this.#incarnation++
     for (const one of this.#processes) {
-      one.life = this.#life
+      one.incarnation = this.#incarnation
       this.#think(one)
     }
   }
@@ -131,7 +132,7 @@ export class Workload {
     for (let i = 0; i < operations; i++) {
       const number = this.#processes.length
       const name = `${this.#client.process.name}/${number}`
-      const one: LogicalProcess = { number, name, names: 1, open: null, life: this.#life }
+      const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
       this.#processes.push(one)
       const { groups } = this.#options
       const group = groups.of(this.#rng.pick(groups.chains))
@@ -170,9 +171,9 @@ export class Workload {
   #think(one: LogicalProcess): void {
     if (this.#finishing) return
     const [from, to] = this.#thinkMs
-    const { life } = one
+    const { incarnation } = one
     this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
-      if (!this.#finishing && one.life === life && one.open === null) this.#next(one)
+      if (!this.#finishing && one.incarnation === incarnation && one.open === null) this.#next(one)
     })
   }
 
@@ -218,7 +219,7 @@ export class Workload {
     if (idle !== undefined) return idle
     const number = this.#echoes.length
     const name = `${this.#client.process.name}/echo-${number}`
-    const one: LogicalProcess = { number, name, names: 1, open: null, life: this.#life }
+    const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
     this.#echoes.push(one)
     return one
   }

@@ -2,16 +2,16 @@ import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
-import { SimLife, type SimSite, sessionPlatform } from './session-platform.ts'
+import { SimIncarnation, type SimSite, sessionPlatform } from './session-platform.ts'
 
-/** The control plane's ports in the present life of a simulated process. */
-export function simControlPorts(site: SimSite, life = new SimLife(site)): ControlPorts {
-  const platform = sessionPlatform(site, life)
+/** The control plane's ports in the present incarnation of a simulated process. */
+export function simControlPorts(site: SimSite, incarnation = new SimIncarnation(site)): ControlPorts {
+  const platform = sessionPlatform(site, incarnation)
   return {
     openSession: (options) => coordinatorOver(options, platform),
-    timers: life.timers,
+    timers: incarnation.timers,
     logger: traceLogger(site.process),
-    onBug: life.onBug,
+    onBug: incarnation.onBug,
   }
 }
 

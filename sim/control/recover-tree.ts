@@ -3,7 +3,7 @@ import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains, withKnownChains } from '../../coordinator/manager/recovery.ts'
 import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { testimonyOf } from '../../server/testimony.ts'
+import { serverReportOf } from '../../server/report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**
@@ -22,14 +22,14 @@ export async function recoverTree(
   const there = old.cluster?.options ?? null
   const newest = newestOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (newest === null) return false
-  const testimonies = heard.map(testimonyOf)
-  const options = withKnownChains(newest, testimonies)
+  const reports = heard.map(serverReportOf)
+  const options = withKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
-  const found = recoverChains(chainIds(options.chainCount), testimonies, kept)
+  const found = recoverChains(chainIds(options.chainCount), reports, kept)
   // A member of a new chain may never have heard of it, which looks like a lost disk. No waiting ends that
   // doubt, so the operator gives `--force` if all servers have answered.
   const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
-  const { doubts } = heard.length < servers.length ? found : recoverChains(used, testimonies, kept)
+  const { doubts } = heard.length < servers.length ? found : recoverChains(used, reports, kept)
   if (doubts.length > 0) return false
   const generation = (options.generation ?? 0) + 1
   await writeTree(client, old, {

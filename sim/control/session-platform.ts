@@ -5,12 +5,12 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
- * Name of the door at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both ways.
+ * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both ways.
  * Addresses are `<process>` or `<process>:<port>`.
  */
-export const CLIENT_DOOR = 'client'
+export const CLIENT_LISTENER = 'client'
 
-/** The place of simulated code: the present life of a process, on a network. */
+/** The place of simulated code: the present incarnation of a process, on a network. */
 export interface SimSite {
   readonly process: SimProcess
   readonly network: Network
@@ -20,21 +20,21 @@ const NO_TIMER: Timer = { cancel: () => {} }
 const NO_LINK: Link = { write: () => {}, destroy: () => {} }
 
 /**
- * Timers and links for promise-based code in one life of a process. A promise that was settled in the very
- * event that ended the life may still run on. It must not reach the next life, so this class ignores what
+ * Timers and links for promise-based code in one incarnation of a process. A promise that was settled in the very
+ * event that ended the incarnation may still run on. It must not reach the next incarnation, so this class ignores what
  * comes from an earlier one.
  */
-export class SimLife {
+export class SimIncarnation {
   readonly #site: SimSite
-  readonly #life: number
+  readonly #incarnation: number
 
   constructor(site: SimSite) {
     this.#site = site
-    this.#life = site.process.life
+    this.#incarnation = site.process.incarnation
   }
 
   get isOver(): boolean {
-    return !this.#site.process.alive || this.#site.process.life !== this.#life
+    return !this.#site.process.alive || this.#site.process.incarnation !== this.#incarnation
   }
 
   /** Timers that run by the process's own clock. */
@@ -56,11 +56,11 @@ export class SimLife {
   dial(host: string, events: LinkEvents): Link {
     if (this.isOver) return NO_LINK
     const { network, process } = this.#site
-    const link: SimLink = network.dial(process, network.standIn(process.name, host), CLIENT_DOOR, {
+    const link: SimLink = network.dial(process, network.standIn(process.name, host), CLIENT_LISTENER, {
       onOpen: () => events.onConnect(),
-      onReceive: (body) => {
+      onReceive: (payload) => {
         this.promised()
-        events.onData(body as Uint8Array)
+        events.onData(payload as Uint8Array)
       },
       onDown: (reason) => {
         this.promised()
@@ -79,17 +79,17 @@ export class SimLife {
 }
 
 /** Everything that a coordinator session needs of a simulated process. */
-export function sessionPlatform(site: SimSite, life = new SimLife(site)): SessionPlatform {
+export function sessionPlatform(site: SimSite, incarnation = new SimIncarnation(site)): SessionPlatform {
   return {
     timers: {
-      ...life.timers,
+      ...incarnation.timers,
       // A heartbeat settles no promise, except by closing the link. It is the most frequent event of a quiet
       // cluster, so it must be cheap.
-      every: (ms, run) => (life.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
+      every: (ms, run) => (incarnation.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
     },
     random: () => site.process.rng.fraction(),
     uniqueId: () => site.process.rng.fraction().toString(36).slice(2),
-    dial: ({ host }, events) => life.dial(host, events),
-    onBug: life.onBug,
+    dial: ({ host }, events) => incarnation.dial(host, events),
+    onBug: incarnation.onBug,
   }
 }

@@ -6,7 +6,7 @@ import {
 } from '../../coordinator/manager-process/manager-loop.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimLife, type SimSite } from './session-platform.ts'
+import { SimIncarnation, type SimSite } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
@@ -16,19 +16,19 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
 }
 
 /**
- * The real manager in the present life of a simulated process: that of a coordinator, as in production, or
+ * The real manager in the present incarnation of a simulated process: that of a coordinator, as in production, or
  * one of its own.
  */
 export class SimManager {
-  readonly #life: SimLife
+  readonly #incarnation: SimIncarnation
   readonly #manager: Manager
 
   constructor(site: SimSite, { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions) {
-    this.#life = new SimLife(site)
+    this.#incarnation = new SimIncarnation(site)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
-        ...simControlPorts(site, this.#life),
+        ...simControlPorts(site, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
       },
@@ -41,7 +41,7 @@ export class SimManager {
 
   /** Gives up the office, so that the next candidate takes over. */
   stop(): void {
-    this.#life.promised()
-    this.#manager.stop().catch(this.#life.onBug)
+    this.#incarnation.promised()
+    this.#manager.stop().catch(this.#incarnation.onBug)
   }
 }

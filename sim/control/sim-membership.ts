@@ -3,31 +3,31 @@ import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { Membership } from '../../server/membership.ts'
 import type { MembershipOptions } from '../../server/membership-ports.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimLife, type SimSite } from './session-platform.ts'
+import { SimIncarnation, type SimSite } from './session-platform.ts'
 
-/** The real membership of a simulated data server, in the present life of its process. */
+/** The real membership of a simulated data server, in the present incarnation of its process. */
 export class SimMembership {
-  readonly #life: SimLife
+  readonly #incarnation: SimIncarnation
   readonly #membership: Membership
 
   /** @param options.coordinators - names of the coordinators' processes. */
   constructor(site: SimSite, options: Omit<MembershipOptions, 'ports'>) {
-    this.#life = new SimLife(site)
-    this.#membership = new Membership({ ...options, ports: simControlPorts(site, this.#life) })
+    this.#incarnation = new SimIncarnation(site)
+    this.#membership = new Membership({ ...options, ports: simControlPorts(site, this.#incarnation) })
   }
 
   start(incarnation: Incarnation): void {
-    this.#life.promised()
+    this.#incarnation.promised()
     this.#membership.start(incarnation)
   }
 
   report(chain: ChainId, report: ReplicaReport): void {
-    this.#life.promised()
+    this.#incarnation.promised()
     this.#membership.report(chain, report)
   }
 
   meet(server: ServerId): void {
-    this.#life.promised()
+    this.#incarnation.promised()
     this.#membership.meet(server)
   }
 
@@ -36,13 +36,13 @@ export class SimMembership {
    * before.
    */
   stop(): void {
-    this.#life.promised()
-    this.#membership.stop().catch(this.#life.onBug)
+    this.#incarnation.promised()
+    this.#membership.stop().catch(this.#incarnation.onBug)
   }
 
   /** The disk has failed, and the server has left every chain. */
   abandon(): void {
-    this.#life.promised()
-    this.#membership.abandon().catch(this.#life.onBug)
+    this.#incarnation.promised()
+    this.#membership.abandon().catch(this.#incarnation.onBug)
   }
 }

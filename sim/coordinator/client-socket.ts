@@ -1,31 +1,31 @@
 import type { ClientConnection, ClientSocket } from '../../coordinator/zookeeper/client-connection.ts'
-import type { ZookeeperDoor } from '../../coordinator/zookeeper/service.ts'
+import type { ZookeeperListener } from '../../coordinator/zookeeper/service.ts'
 import type { Link, LinkEvents } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
- * Brings a client to a member's door, over a link that carries bytes.
+ * Brings a client to a member's listener, over a link that carries bytes.
  *
- * @returns who listens to the link; null: the door does not take this client.
+ * @returns who listens to the link; null: the listener does not take this client.
  */
 export function acceptClient(
   process: SimProcess,
-  door: ZookeeperDoor,
+  listener: ZookeeperListener,
   link: Link,
   from: string,
 ): LinkEvents | null {
   const socket = new SimSocket(process, link, from)
-  const connection = door.accept(socket)
+  const connection = listener.accept(socket)
   if (connection === null) return null
   socket.connection = connection
   return {
-    onReceive: (body) => socket.onReceive(body as Uint8Array),
+    onReceive: (payload) => socket.onReceive(payload as Uint8Array),
     onDown: () => socket.onGone(),
   }
 }
 
 /**
- * A member's end of a client's link, as the door expects a socket to be. The effects of its methods are
+ * A member's end of a client's link, as the listener expects a socket to be. The effects of its methods are
  * reported later, never from inside.
  */
 class SimSocket implements ClientSocket {
@@ -94,6 +94,6 @@ class SimSocket implements ClientSocket {
   }
 
   #later(run: () => void): void {
-    this.#process.atTurnEnd(run)
+    this.#process.atIterationEnd(run)
   }
 }

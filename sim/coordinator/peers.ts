@@ -1,19 +1,19 @@
 /**
- * Collects what a turn has to say to each other member: one body each, as in
+ * Collects what a turn has to say to each other member: one payload each, as in
  * coordinator/process/peer-links.ts.
  */
 
 import type { PeerPort } from '../../coordinator/process/member-ports.ts'
-import type { PeerBody, PeerMessage } from '../../coordinator/process/peer-messages.ts'
+import type { PeerMessage, PeerPayload } from '../../coordinator/process/peer-messages.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
 /**
- * The real encoding of bodies (coordinator/process/peer-messages.ts), for tests that want bytes on the links.
+ * The real encoding of payloads (coordinator/process/peer-messages.ts), for tests that want bytes on the links.
  */
 export interface PeerCodec {
-  encode(body: PeerBody): Uint8Array
-  decode(bytes: Uint8Array): PeerBody
+  encode(payload: PeerPayload): Uint8Array
+  decode(bytes: Uint8Array): PeerPayload
 }
 
 /** Sends messages by reference, which is cheap, or as bytes. */
@@ -21,7 +21,7 @@ export class SimPeers implements PeerPort {
   readonly #transport: SimTransport
   readonly #ensembleId: () => string
   readonly #codec: PeerCodec | null
-  readonly #piles = new Map<MemberId, PeerMessage[]>()
+  readonly #batches = new Map<MemberId, PeerMessage[]>()
 
   constructor(transport: SimTransport, ensembleId: () => string, codec: PeerCodec | null) {
     this.#transport = transport
@@ -30,17 +30,17 @@ export class SimPeers implements PeerPort {
   }
 
   send(to: MemberId, message: PeerMessage): void {
-    const pile = this.#piles.get(to)
-    if (pile === undefined) this.#piles.set(to, [message])
-    else pile.push(message)
+    const batch = this.#batches.get(to)
+    if (batch === undefined) this.#batches.set(to, [message])
+    else batch.push(message)
   }
 
   flush(): readonly MemberId[] {
-    for (const [to, messages] of this.#piles) {
-      const body: PeerBody = { ensembleId: this.#ensembleId(), messages }
-      this.#transport.send(to, this.#codec === null ? body : this.#codec.encode(body))
+    for (const [to, messages] of this.#batches) {
+      const payload: PeerPayload = { ensembleId: this.#ensembleId(), messages }
+      this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
     }
-    this.#piles.clear()
+    this.#batches.clear()
     return NOBODY
   }
 }
@@ -51,9 +51,9 @@ const NOBODY: readonly MemberId[] = []
  * Returns what arrived. Each receiver gets a copy of the commands, because a leader writes its time into
  * them.
  */
-export function receivedBody(body: unknown, codec: PeerCodec | null): PeerBody {
-  if (codec !== null) return codec.decode(body as Uint8Array)
-  const { ensembleId, messages } = body as PeerBody
+export function receivedPayload(payload: unknown, codec: PeerCodec | null): PeerPayload {
+  if (codec !== null) return codec.decode(payload as Uint8Array)
+  const { ensembleId, messages } = payload as PeerPayload
   return {
     ensembleId,
     messages: messages.map((message) =>

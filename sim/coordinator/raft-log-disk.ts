@@ -12,7 +12,7 @@ interface RaftLogEvents {
   onFailure(error: Error): void
 }
 
-/** The log outlives the lives of its process. Everything that is appended in one turn is synced together. */
+/** The log outlives the lives of its process. Everything that is appended in one iteration is synced together. */
 export class RaftLogDisk {
   readonly #disk: SimDisk
   readonly #log: SimLog<Omit<WalRecord, 'position'>>
@@ -28,7 +28,7 @@ export class RaftLogDisk {
   }
 
   /**
-   * Begins a life: recovers as in production.
+   * Begins an incarnation: recovers as in production.
    *
    * @throws {RottenLogError} damage that the operator must repair by `wipe`.
    * @throws {WalCorruptError} a log that does not go on where the snapshot ends: a bug.
@@ -71,7 +71,7 @@ export class RaftLogDisk {
         return log.lastPosition
       },
       append: (type, payload) => {
-        process.atTurnEnd(sync)
+        process.atIterationEnd(sync)
         return log.append({ type, payload })
       },
       // In production whole segments are dropped: often that is nothing yet.
@@ -81,7 +81,7 @@ export class RaftLogDisk {
     }
   }
 
-  /** A bit flips in a segment. Found when the next life begins. */
+  /** A bit flips in a segment. Found when the next incarnation begins. */
   rot(): void {
     this.#log.rot()
   }

@@ -1,25 +1,25 @@
 import { CoordinatorMember } from '../../coordinator/process/member.ts'
 import type { MemberPorts } from '../../coordinator/process/member-ports.ts'
 import { type MemberSettings, ownMember } from '../../coordinator/process/options.ts'
-import type { PeerBody, PeerMessage } from '../../coordinator/process/peer-messages.ts'
+import type { PeerMessage, PeerPayload } from '../../coordinator/process/peer-messages.ts'
 import { asMemberId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { CLIENT_DOOR, type SimSite } from '../control/session-platform.ts'
+import { CLIENT_LISTENER, type SimSite } from '../control/session-platform.ts'
 import { type DiskModel, RottenLogError, SimDisk } from '../kernel/disk.ts'
 import { type HarshModel, SimTransport } from '../kernel/transport.ts'
-import type { CoordinatorSight } from '../observer/sight.ts'
+import type { CoordinatorView } from '../observer/view.ts'
 import { acceptClient } from './client-socket.ts'
 import { IdentityDisk } from './identity-disk.ts'
-import { type PeerCodec, receivedBody, SimPeers } from './peers.ts'
+import { type PeerCodec, receivedPayload, SimPeers } from './peers.ts'
 import { RaftLogDisk } from './raft-log-disk.ts'
 import { simSecrets } from './sim-secrets.ts'
 import { RottenSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
 
-/** The door of a coordinator for the other coordinators. */
-export const PEER_DOOR = 'peer'
+/** The listener of a coordinator for the other coordinators. */
+export const PEER_LISTENER = 'peer'
 const STOP_LOOK_MS = 1
 
 export interface SimCoordinatorOptions extends SimSite {
@@ -37,8 +37,8 @@ export interface SimCoordinatorOptions extends SimSite {
 
 /**
  * One coordinator of the simulated cluster: the real `CoordinatorMember` in the lives of one process, and the
- * disk that outlives them. Clients dial its process at `CLIENT_DOOR`, and speak ZooKeeper's protocol with the
- * real door.
+ * disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's protocol with the
+ * real listener.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
@@ -46,7 +46,7 @@ export interface SimCoordinatorOptions extends SimSite {
  * process.crash()
  * coordinator.start() // with what the disk still holds
  */
-export class SimCoordinator implements CoordinatorSight {
+export class SimCoordinator implements CoordinatorView {
   readonly disk: SimDisk
   readonly #options: SimCoordinatorOptions
   readonly #settings: MemberSettings
@@ -73,7 +73,7 @@ export class SimCoordinator implements CoordinatorSight {
   }
 
   /**
-   * The member in the present life; null while the process is down. Tests only look at it: its `raft`, `tree`
+   * The member in the present incarnation; null while the process is down. Tests only look at it: its `raft`, `tree`
    * (with the sessions), `watches`, `status()`.
    */
   get member(): CoordinatorMember | null {
@@ -88,7 +88,7 @@ export class SimCoordinator implements CoordinatorSight {
     return this.#member?.tree ?? null
   }
 
-  /** Why the member of this life has stopped taking part. */
+  /** Why the member of this incarnation has stopped taking part. */
   get failure(): Error | null {
     return this.#failure
   }
@@ -98,14 +98,14 @@ export class SimCoordinator implements CoordinatorSight {
     return this.#refusal
   }
 
-  /** Begins a life of the process, with only the member in it. @returns the same as `boot`. */
+  /** Begins an incarnation of the process, with only the member in it. @returns the same as `boot`. */
   start(): boolean {
     this.#options.process.start(() => this.boot())
     return this.#options.process.alive
   }
 
   /**
-   * Builds the member from what the disk holds. Call it where a life of the process begins.
+   * Builds the member from what the disk holds. Call it where an incarnation of the process begins.
    *
    * @returns false: the disk is rotten, and the process has ended.
    */
@@ -135,17 +135,17 @@ export class SimCoordinator implements CoordinatorSight {
     const transport = new SimTransport({
       network,
       process,
-      door: PEER_DOOR,
+      listener: PEER_LISTENER,
       listens: true,
       harsh,
       events: {
-        onBody: (from, body) => this.#onBody(from, body),
+        onPayload: (from, payload) => this.#onPayload(from, payload),
         onDown: (peer) => present()?.onLinkLost(asMemberId(peer)),
       },
     })
-    network.listen(process, CLIENT_DOOR, (link, from) => {
+    network.listen(process, CLIENT_LISTENER, (link, from) => {
       const member = present()
-      return member === null ? null : acceptClient(process, member.door, link, from)
+      return member === null ? null : acceptClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
     const { storage, stored } = this.#log.open(this.#snapshots.newest, {
@@ -158,11 +158,11 @@ export class SimCoordinator implements CoordinatorSight {
 
   #ports(peers: SimPeers): MemberPorts {
     const { process } = this.#options
-    const rng = process.rng.fork(`member ${process.life}`)
+    const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
       timers: process.timers,
       wallMs: () => process.wallMs(),
-      atTurnEnd: (run) => process.atTurnEnd(run),
+      atIterationEnd: (run) => process.atIterationEnd(run),
       rng,
       secrets: simSecrets(rng),
       identity: this.#identity,
@@ -180,12 +180,12 @@ export class SimCoordinator implements CoordinatorSight {
     }
   }
 
-  #onBody(from: string, body: unknown): void {
+  #onPayload(from: string, payload: unknown): void {
     const { process, network, codec = null } = this.#options
     if (this.#failure !== null) return
-    process.note('hears', () => `${from}: ${wordsOf(body)}`)
+    process.note('hears', () => `${from}: ${wordsOf(payload)}`)
     try {
-      this.#member?.onBody(asMemberId(from), receivedBody(body, codec))
+      this.#member?.onPayload(asMemberId(from), receivedPayload(payload, codec))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       process.note('not our protocol', () => `${from}: ${error.message}`)
@@ -196,7 +196,7 @@ export class SimCoordinator implements CoordinatorSight {
   // What operators and disks do.
 
   /**
-   * Ends the life in good order: the leader hands over, everything reaches the disk, then the process ends.
+   * Ends the incarnation in good order: the leader hands over, everything reaches the disk, then the process ends.
    */
   stop(): void {
     const { process } = this.#options
@@ -245,11 +245,11 @@ export class SimCoordinator implements CoordinatorSight {
   }
 }
 
-/** Describes a body in a trace: the kinds of its messages, those of Raft with their terms. */
-const wordsOf = (body: unknown): string =>
-  body instanceof Uint8Array
-    ? `${body.length} bytes`
-    : (body as PeerBody).messages.map(describeMessage).join(', ')
+/** Describes a payload in a trace: the kinds of its messages, those of Raft with their terms. */
+const wordsOf = (payload: unknown): string =>
+  payload instanceof Uint8Array
+    ? `${payload.length} bytes`
+    : (payload as PeerPayload).messages.map(describeMessage).join(', ')
 
 function describeMessage(message: PeerMessage): string {
   if (message.type !== 'raft') return message.type

@@ -24,7 +24,7 @@ export class RottenSnapshotError extends Error {}
 
 interface StoredSnapshot {
   readonly meta: SnapshotMeta
-  /** Checksum and body. They also travel to a follower like this, and are verified there. */
+  /** Checksum and payload. They also travel to a follower like this, and are verified there. */
   readonly bytes: Uint8Array
 }
 
@@ -46,11 +46,11 @@ export class SnapshotDisk implements SnapshotStore {
     return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT
   }
 
-  /** Begins a life. @throws {RottenSnapshotError} */
+  /** Begins an incarnation. @throws {RottenSnapshotError} */
   load(): Recovered['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored
-    return newest === undefined ? null : { meta: newest.meta, body: verified(newest.bytes) }
+    return newest === undefined ? null : { meta: newest.meta, payload: verified(newest.bytes) }
   }
 
   /** Calls `done` once the snapshot would survive a crash, or with the disk's error. */
@@ -102,9 +102,9 @@ export class SnapshotDisk implements SnapshotStore {
   finishStaged(meta: SnapshotMeta): Uint8Array {
     const bytes = joined(this.#staged ?? [])
     this.#staged = null
-    const body = verified(bytes)
+    const payload = verified(bytes)
     this.#publish({ meta, bytes })
-    return body
+    return payload
   }
 
   #needRoom(): void {
@@ -112,7 +112,7 @@ export class SnapshotDisk implements SnapshotStore {
   }
 
   /**
-   * A bit flips in the newest snapshot. That is noticed when the next life begins, or where the snapshot is
+   * A bit flips in the newest snapshot. That is noticed when the next incarnation begins, or where the snapshot is
    * sent to. @returns false: there is none.
    */
   rot(): boolean {
@@ -146,11 +146,11 @@ function withSum(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 function verified(bytes: Uint8Array): Uint8Array {
-  const body = bytes.slice(SUM_BYTES)
+  const payload = bytes.slice(SUM_BYTES)
   const holds =
-    bytes.length >= SUM_BYTES && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === sumOf(body)
+    bytes.length >= SUM_BYTES && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === sumOf(payload)
   if (!holds) throw new RottenSnapshotError('a snapshot does not match its checksum')
-  return body
+  return payload
 }
 
 /** FNV-1a: enough to notice a flipped bit. */

@@ -10,9 +10,9 @@ const ONE_WRITE: Partial<ChainScope> = { writes: 1, reads: 0, crashes: 0, joins:
 const A_JOIN: Partial<ChainScope> = { writes: 1, reads: 0, members: 2, crashes: 1, joins: 1, holds: 1 }
 
 export const BROKEN_CHAINS = {
-  'no-lease-check': { ...ONE_WRITE, lapses: 1 },
-  'tail-without-lease': { ...ONE_WRITE, reads: 1, lapses: 1, holds: 2 },
-  'session-before-lease': { ...ONE_WRITE, lapses: 1 },
+  'no-lease-check': { ...ONE_WRITE, partitions: 1 },
+  'tail-without-lease': { ...ONE_WRITE, reads: 1, partitions: 1, holds: 2 },
+  'session-before-lease': { ...ONE_WRITE, partitions: 1 },
   'ack-before-durable': ONE_WRITE,
   'own-durable-only': ONE_WRITE,
   'forget-upstream': { ...ONE_WRITE, crashes: 1 },

@@ -29,7 +29,7 @@ export interface Model {
   /**
    * Whether a state for which `isVisited` holds covers this one. Everything that can happen from here can
    * then happen from there, with the same consequences, after at most some steps that change nothing that is
-   * judged, and `check` says the same of both. A covered state need not be visited. Absent: no state covers
+   * checked, and `check` says the same of both. A covered state need not be visited. Absent: no state covers
    * another.
    */
   isCovered?(state: Int32Array, isVisited: (other: Int32Array) => boolean): boolean

@@ -1,10 +1,10 @@
 import type { Rng } from '../kernel/rng.ts'
 import type { HarshModel } from '../kernel/transport.ts'
 import { DEFAULT_KINDS, FAULTS_OF_CACHES, type FaultKind, LOSSES_OF_THE_TREE } from './kinds.ts'
-import type { Deed, Environment, FaultAction, FaultPlan, PartitionShape, Target } from './plan.ts'
+import type { Environment, Fault, FaultAction, FaultPlan, PartitionShape, Target } from './plan.ts'
 
 export interface DrawOptions {
-  /** Seed of the plan. The other dice of the run are made from it. */
+  /** Seed of the plan. The other rng of the run are made from it. */
   readonly seed: number
   readonly durationMs: number
   readonly coordinators: readonly string[]
@@ -27,8 +27,8 @@ export interface DrawOptions {
   readonly clientsCache?: boolean
 }
 
-/** Everything that a deed is drawn from. */
-interface Dice extends DrawOptions {
+/** Everything that a fault is drawn from. */
+interface DrawContext extends DrawOptions {
   readonly rng: Rng
 }
 
@@ -44,22 +44,22 @@ const DRIFT_BOUND = 0.1
  * const plan = drawFaults(new Rng(7).fork('faults'), { seed: 7, durationMs: 60_000, ...names })
  */
 export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
-  const dice: Dice = { ...options, rng }
+  const context: DrawContext = { ...options, rng }
   const allowed = (options.kinds ?? DEFAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !FAULTS_OF_CACHES.includes(kind),
   )
-  // Each kind has dice of its own, so that leaving one out changes nothing about the others.
+  // Each kind has rng of its own, so that leaving one out changes nothing about the others.
   const calm = rng.chance(0.04) && options.everyKind !== true
   const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
   const kinds =
     options.everyKind === true
       ? allowed
       : together(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
-  const environment = drawEnvironment({ ...dice, rng: rng.fork('environment') }, kinds)
+  const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: FaultAction[] = []
-  for (const kind of kinds) actions.push(...drawKind({ ...dice, rng: rng.fork(kind) }, kind))
+  for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind))
   if (kinds.includes('crash') || kinds.includes('pause'))
-    actions.push(...aftershocks({ ...dice, rng: rng.fork('aftershocks') }, kinds, actions))
+    actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
   actions.sort((a, b) => a.atMs - b.atMs)
   const { seed, durationMs, clients } = options
   return { seed, durationMs, clients, kinds, environment, actions }
@@ -67,7 +67,7 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
 
 /**
  * This share of the runs may lose the coordinators' tree, unless the kinds were named. Nothing else about
- * that tree can be judged in such a run.
+ * that tree can be checked in such a run.
  */
 const LOSS_SHARE = 1 / 6
 
@@ -119,8 +119,8 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   override: [30_000, 120_000],
 }
 
-function drawKind(dice: Dice, kind: FaultKind): FaultAction[] {
-  const { rng, durationMs } = dice
+function drawKind(context: DrawContext, kind: FaultKind): FaultAction[] {
+  const { rng, durationMs } = context
   const [often, rarely] = GAPS[kind]
   const gapMs = rng.scale(often, rarely)
   const actions: FaultAction[] = []
@@ -130,17 +130,17 @@ function drawKind(dice: Dice, kind: FaultKind): FaultAction[] {
   for (;;) {
     atMs += -Math.log(1 - rng.fraction()) * gapMs
     if (atMs > durationMs * 0.95) return actions
-    actions.push({ kind, atMs: Math.round(atMs), deed: DEEDS[kind](dice) })
+    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
   }
 }
 
 /** A short while after a fault, an important process crashes or stops, because faults often come together. */
 function aftershocks(
-  dice: Dice,
+  context: DrawContext,
   kinds: readonly FaultKind[],
   actions: readonly FaultAction[],
 ): FaultAction[] {
-  const { rng, durationMs } = dice
+  const { rng, durationMs } = context
   const share = rng.pick([0, 0.1, 0.3])
   const shocks: FaultAction[] = []
   const may = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
@@ -148,25 +148,27 @@ function aftershocks(
     if (!rng.chance(share)) continue
     const kind = rng.pick(may)
     const at = Math.round(atMs + rng.scale(1, 3_000))
-    if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, deed: DEEDS[kind](dice) })
+    if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, fault: FAULTS[kind](context) })
   }
   return shocks
 }
 
-const forMs = ({ rng }: Dice, from: number, to: number) => rng.scale(from, to)
+const forMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
 
 /** Any process that keeps data, named as often by its role as by its name. */
-function anyNode(dice: Dice): Target {
-  const { rng, coordinators, servers } = dice
+function anyNode(context: DrawContext): Target {
+  const { rng, coordinators, servers } = context
   if (rng.chance(0.5)) return { role: 'process', name: rng.pick([...coordinators, ...servers]) }
-  return rng.chance(0.7) ? inChain(dice) : inEnsemble(dice)
+  return rng.chance(0.7) ? inChain(context) : inEnsemble(context)
 }
 
-function anyServer(dice: Dice): Target {
-  return dice.rng.chance(0.5) ? { role: 'process', name: dice.rng.pick(dice.servers) } : inChain(dice)
+function anyServer(context: DrawContext): Target {
+  return context.rng.chance(0.5)
+    ? { role: 'process', name: context.rng.pick(context.servers) }
+    : inChain(context)
 }
 
-function inChain({ rng, chains, servers }: Dice, role = rng.pick(PLACES)): Target {
+function inChain({ rng, chains, servers }: DrawContext, role = rng.pick(PLACES)): Target {
   return chains.length === 0
     ? { role: 'process', name: rng.pick(servers) }
     : { role, chain: rng.pick(chains) }
@@ -181,28 +183,28 @@ const PLACES: readonly Extract<Target, { readonly chain: string }>['role'][] = [
   'joiner',
 ]
 
-const inEnsemble = ({ rng }: Dice): Target => ({
+const inEnsemble = ({ rng }: DrawContext): Target => ({
   role: rng.pick(['leader', 'leader', 'follower', 'manager'] as const),
 })
 
-const anyClient = ({ rng, clients }: Dice): Target => ({
+const anyClient = ({ rng, clients }: DrawContext): Target => ({
   role: 'client',
   index: rng.below(Math.max(1, clients)),
 })
 
 /** Two processes that may exchange messages. */
-function anyPair(dice: Dice): readonly [Target, Target] {
-  const { rng } = dice
-  const client = anyClient(dice)
+function anyPair(context: DrawContext): readonly [Target, Target] {
+  const { rng } = context
+  const client = anyClient(context)
   const pairs: readonly (() => readonly [Target, Target])[] = [
-    () => [anyNode(dice), anyNode(dice)],
-    () => [inChain(dice), inChain(dice)],
+    () => [anyNode(context), anyNode(context)],
+    () => [inChain(context), inChain(context)],
     () => [{ role: 'leader' }, { role: 'follower' }],
     () => [
-      { role: 'process', name: rng.pick(dice.coordinators) },
-      rng.chance(0.5) ? client : anyServer(dice),
+      { role: 'process', name: rng.pick(context.coordinators) },
+      rng.chance(0.5) ? client : anyServer(context),
     ],
-    () => [anyServer(dice), client],
+    () => [anyServer(context), client],
   ]
   const [a, b] = rng.pick(pairs)()
   return rng.chance(0.5) ? [a, b] : [b, a]
@@ -210,141 +212,156 @@ function anyPair(dice: Dice): readonly [Target, Target] {
 
 const fromTo = ([from, to]: readonly [Target, Target]) => ({ from, to })
 
-const DEEDS: { readonly [K in FaultKind]: (dice: Dice) => Deed } = {
-  crash: (dice) => ({ type: 'crash', targets: [anyNode(dice)], downMs: [forMs(dice, 5, 15_000)] }),
-  'crash-pair': (dice) => ({
+const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
+  crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [forMs(context, 5, 15_000)] }),
+  'crash-pair': (context) => ({
     type: 'crash',
-    targets: [anyNode(dice), dice.rng.chance(0.6) ? anyServer(dice) : anyNode(dice)],
-    downMs: [forMs(dice, 5, 15_000), forMs(dice, 5, 15_000)],
+    targets: [anyNode(context), context.rng.chance(0.6) ? anyServer(context) : anyNode(context)],
+    downMs: [forMs(context, 5, 15_000), forMs(context, 5, 15_000)],
   }),
-  'power-cut': (dice) => ({
+  'power-cut': (context) => ({
     type: 'power-cut',
-    downMs: forMs(dice, 10, 10_000),
-    spreadMs: forMs(dice, 1, 5_000),
+    downMs: forMs(context, 10, 10_000),
+    spreadMs: forMs(context, 1, 5_000),
   }),
-  pause: (dice) => ({ type: 'pause', target: anyNode(dice), forMs: forMs(dice, 10, 500) }),
-  'long-pause': (dice) => ({
+  pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: forMs(context, 10, 500) }),
+  'long-pause': (context) => ({
     type: 'pause',
-    target: dice.rng.chance(0.4) ? inChain(dice, 'asker') : anyNode(dice),
-    forMs: Math.round(dice.sessionTimeoutMs * (1.05 + 3 * dice.rng.fraction())),
+    target: context.rng.chance(0.4) ? inChain(context, 'asker') : anyNode(context),
+    forMs: Math.round(context.sessionTimeoutMs * (1.05 + 3 * context.rng.fraction())),
   }),
-  partition: (dice) => ({ type: 'partition', shape: drawShape(dice), forMs: forMs(dice, 50, 20_000) }),
-  'one-way': (dice) => ({
+  partition: (context) => ({
+    type: 'partition',
+    shape: drawShape(context),
+    forMs: forMs(context, 50, 20_000),
+  }),
+  'one-way': (context) => ({
     type: 'one-way',
-    target: anyNode(dice),
-    mute: dice.rng.pick(['out', 'in'] as const),
-    share: dice.rng.chance(0.5) ? 1 : roughly(dice.rng.fraction()),
-    forMs: forMs(dice, 50, 20_000),
+    target: anyNode(context),
+    mute: context.rng.pick(['out', 'in'] as const),
+    share: context.rng.chance(0.5) ? 1 : roughly(context.rng.fraction()),
+    forMs: forMs(context, 50, 20_000),
   }),
-  'link-break': (dice) => {
-    const [a, b] = anyPair(dice)
+  'link-break': (context) => {
+    const [a, b] = anyPair(context)
     return { type: 'link-break', a, b }
   },
-  'slow-link': (dice) => ({
-    ...fromTo(anyPair(dice)),
+  'slow-link': (context) => ({
+    ...fromTo(anyPair(context)),
     type: 'slow-link',
-    factor: dice.rng.scale(3, 1_000),
-    forMs: forMs(dice, 100, 20_000),
+    factor: context.rng.scale(3, 1_000),
+    forMs: forMs(context, 100, 20_000),
   }),
-  'slow-process': (dice) => ({
+  'slow-process': (context) => ({
     type: 'slow-process',
-    target: anyNode(dice),
-    costUs: dice.rng.scale(100, 20_000),
-    forMs: forMs(dice, 200, 15_000),
+    target: anyNode(context),
+    costUs: context.rng.scale(100, 20_000),
+    forMs: forMs(context, 200, 15_000),
   }),
-  'slow-disk': (dice) => ({
+  'slow-disk': (context) => ({
     type: 'slow-disk',
-    target: anyNode(dice),
-    factor: dice.rng.scale(3, 500),
-    forMs: forMs(dice, 100, 20_000),
+    target: anyNode(context),
+    factor: context.rng.scale(3, 500),
+    forMs: forMs(context, 100, 20_000),
   }),
-  'full-disk': (dice) => ({
+  'full-disk': (context) => ({
     type: 'full-disk',
-    target: anyNode(dice),
-    forMs: forMs(dice, 200, 10_000),
-    downMs: forMs(dice, 10, 3_000),
+    target: anyNode(context),
+    forMs: forMs(context, 200, 10_000),
+    downMs: forMs(context, 10, 3_000),
   }),
-  'bit-rot': (dice) => ({
+  'bit-rot': (context) => ({
     type: 'bit-rot',
-    target: dice.rng.chance(0.8) ? anyServer(dice) : inEnsemble(dice),
+    target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
     // The server is down long enough to be replaced. Otherwise the nemesis spares it.
-    downMs: forMs(dice, dice.sessionTimeoutMs * 1.2, dice.sessionTimeoutMs * 6),
+    downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
-  'clock-rate': (dice) => ({
+  'clock-rate': (context) => ({
     type: 'clock-rate',
-    target: anyNode(dice),
-    rate: drawRate(dice.rng),
+    target: anyNode(context),
+    rate: drawRate(context.rng),
   }),
-  'wall-jump': (dice) => ({
+  'wall-jump': (context) => ({
     type: 'wall-jump',
-    target: anyNode(dice),
-    ms: dice.rng.scale(10, 86_400_000) * (dice.rng.chance(0.5) ? 1 : -1),
+    target: anyNode(context),
+    ms: context.rng.scale(10, 86_400_000) * (context.rng.chance(0.5) ? 1 : -1),
   }),
-  'coordinator-outage': (dice) => ({ type: 'coordinator-outage', downMs: forMs(dice, 1_000, 30_000) }),
-  'other-coordinators': (dice) => ({ type: 'other-coordinators', forMs: forMs(dice, 3_000, 30_000) }),
-  'coordinators-emptied': (dice) => ({ type: 'coordinators-emptied', downMs: forMs(dice, 100, 10_000) }),
-  'coordinators-restored': (dice) => ({
+  'coordinator-outage': (context) => ({ type: 'coordinator-outage', downMs: forMs(context, 1_000, 30_000) }),
+  'other-coordinators': (context) => ({ type: 'other-coordinators', forMs: forMs(context, 3_000, 30_000) }),
+  'coordinators-emptied': (context) => ({
+    type: 'coordinators-emptied',
+    downMs: forMs(context, 100, 10_000),
+  }),
+  'coordinators-restored': (context) => ({
     type: 'coordinators-restored',
-    copyAgeMs: forMs(dice, 500, 20_000),
-    downMs: forMs(dice, 100, 10_000),
+    copyAgeMs: forMs(context, 500, 20_000),
+    downMs: forMs(context, 100, 10_000),
   }),
-  'harsh-raft': (dice) => ({
+  'harsh-raft': (context) => ({
     type: 'harsh-raft',
-    model: drawHarsh(dice.rng),
-    forMs: forMs(dice, 500, 20_000),
+    model: drawHarsh(context.rng),
+    forMs: forMs(context, 500, 20_000),
   }),
   elections: ({ rng }) => drawOldLeader(rng),
-  operator: (dice) =>
-    dice.rng.chance(0.2)
+  operator: (context) =>
+    context.rng.chance(0.2)
       ? { type: 'add-server' }
-      : { type: 'drain', target: whomToDrain(dice), forMs: forMs(dice, 300, 10_000) },
-  reshape: (dice) => {
-    const scale: Deed = {
+      : { type: 'drain', target: whomToDrain(context), forMs: forMs(context, 300, 10_000) },
+  reshape: (context) => {
+    const scale: Fault = {
       type: 'scale',
-      replicas: dice.rng.pick([1, 2, 3, 3, 4, 5]),
-      forMs: forMs(dice, 300, 15_000),
+      replicas: context.rng.pick([1, 2, 3, 3, 4, 5]),
+      forMs: forMs(context, 300, 15_000),
     }
-    return dice.rng.pick([scale, moveHead(dice), moveHead(dice), { type: 'balance' }])
+    return context.rng.pick([scale, moveHead(context), moveHead(context), { type: 'balance' }])
   },
-  'slot-moves': (dice) => ({
+  'slot-moves': (context) => ({
     type: 'move-slots',
-    to: dice.rng.pick(dice.chains),
-    from: roughly(dice.rng.fraction()),
-    share: roughly(dice.rng.pick([0.1, 0.3, 0.6])),
-    forMs: dice.rng.chance(0.3) ? forMs(dice, 20, 3_000) : 120_000,
+    to: context.rng.pick(context.chains),
+    from: roughly(context.rng.fraction()),
+    share: roughly(context.rng.pick([0.1, 0.3, 0.6])),
+    forMs: context.rng.chance(0.3) ? forMs(context, 20, 3_000) : 120_000,
   }),
   'scale-chains': ({ rng, chains }) => ({ type: 'scale-chains', chains: 1 + rng.below(chains.length + 1) }),
-  'crash-in-move': (dice) => ({
+  'crash-in-move': (context) => ({
     type: 'ambush',
-    target: { role: 'mover', part: dice.rng.pick(['manager', 'manager', 'from', 'to'] as const) },
-    afterMs: forMs(dice, 1, 200),
-    downMs: forMs(dice, 5, 8_000),
+    target: { role: 'mover', part: context.rng.pick(['manager', 'manager', 'from', 'to'] as const) },
+    afterMs: forMs(context, 1, 200),
+    downMs: forMs(context, 5, 8_000),
   }),
   'session-timeout': ({ rng }) => ({
     type: 'session-timeout',
     ms: rng.pick([500, 1_000, 2_000, 4_000, 6_000]),
   }),
-  'client-crash': (dice) => ({
+  'client-crash': (context) => ({
     type: 'client-crash',
-    client: dice.rng.below(Math.max(1, dice.clients)),
-    downMs: forMs(dice, 5, 5_000),
+    client: context.rng.below(Math.max(1, context.clients)),
+    downMs: forMs(context, 5, 5_000),
   }),
-  'client-burst': (dice) => ({
+  'client-burst': (context) => ({
     type: 'client-burst',
-    client: dice.rng.below(Math.max(1, dice.clients)),
-    requests: dice.rng.scale(5, 200),
+    client: context.rng.below(Math.max(1, context.clients)),
+    requests: context.rng.scale(5, 200),
   }),
-  'client-pause': (dice) => ({ type: 'pause', target: anyClient(dice), forMs: forMs(dice, 50, 4_000) }),
-  'client-clock': (dice) => ({ type: 'clock-rate', target: anyClient(dice), rate: drawRate(dice.rng) }),
-  'drift-beyond': (dice) => ({
+  'client-pause': (context) => ({
+    type: 'pause',
+    target: anyClient(context),
+    forMs: forMs(context, 50, 4_000),
+  }),
+  'client-clock': (context) => ({
     type: 'clock-rate',
-    target: anyNode(dice),
-    rate: roughly(dice.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
+    target: anyClient(context),
+    rate: drawRate(context.rng),
   }),
-  override: (dice) => ({ type: 'override', chain: dice.rng.pick(dice.chains) }),
+  'drift-beyond': (context) => ({
+    type: 'clock-rate',
+    target: anyNode(context),
+    rate: roughly(context.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
+  }),
+  override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
 
-function moveHead({ rng, chains, servers }: Dice): Deed {
+function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const chain = rng.pick(chains)
   const target: Target = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
@@ -356,19 +373,20 @@ function moveHead({ rng, chains, servers }: Dice): Deed {
 }
 
 /** The tail matters most, because all others ask it. */
-const whomToDrain = (dice: Dice): Target => (dice.rng.chance(0.6) ? inChain(dice, 'tail') : anyServer(dice))
+const whomToDrain = (context: DrawContext): Target =>
+  context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
 
-function drawShape(dice: Dice): PartitionShape {
-  const { rng } = dice
+function drawShape(context: DrawContext): PartitionShape {
+  const { rng } = context
   const order = rng.below(1_000_000)
   const share = roughly(0.2 + 0.6 * rng.fraction())
   const type = rng.pick(['halves', 'alone', 'alone', 'control', 'bridge', 'leader'] as const)
   if (type === 'halves') return { type, share, order }
-  if (type === 'control') return { type, target: anyServer(dice) }
+  if (type === 'control') return { type, target: anyServer(context) }
   // A leader that was deposed hears of it last, while its clients still reach it.
   if (type === 'leader') return { type: 'alone', target: { role: 'leader' }, clientsToo: false }
-  if (type === 'bridge') return { type, over: anyNode(dice), share, order }
-  return { type, target: anyNode(dice), clientsToo: rng.chance(0.5) }
+  if (type === 'bridge') return { type, over: anyNode(context), share, order }
+  return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
 }
 
 function drawHarsh(rng: Rng): HarshModel {
@@ -381,7 +399,10 @@ function drawHarsh(rng: Rng): HarshModel {
   }
 }
 
-function drawEnvironment({ rng, coordinators, servers }: Dice, kinds: readonly FaultKind[]): Environment {
+function drawEnvironment(
+  { rng, coordinators, servers }: DrawContext,
+  kinds: readonly FaultKind[],
+): Environment {
   const latency = rng.scale(50, 20_000)
   const sync = rng.scale(20, 10_000)
   const clockRates: Record<string, number> = {}
@@ -413,7 +434,7 @@ function drawRate(rng: Rng): number {
 const roughly = (value: number) => Math.round(value * 10_000) / 10_000
 
 /** Draws the scene of `OldLeader`. */
-export function drawOldLeader(rng: Rng): Deed {
+export function drawOldLeader(rng: Rng): Fault {
   return {
     type: 'old-leader',
     meanwhile: rng.pick(['commits', 'nothing'] as const),

@@ -73,7 +73,7 @@ export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
 
 export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
-/** Kinds that take the coordinators' tree away, so that only the store can be judged. */
+/** Kinds that take the coordinators' tree away, so that only the store can be checked. */
 export const LOSSES_OF_THE_TREE: readonly FaultKind[] = ['coordinators-emptied', 'coordinators-restored']
 
 /**

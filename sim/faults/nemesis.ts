@@ -3,10 +3,10 @@ import type { FaultTarget } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
 import { AFTER_AN_OLD_COPY } from './kinds.ts'
 import { LinkFaults } from './link-faults.ts'
-import { OldLeader, type OldLeaderDeed } from './old-leader.ts'
+import { OldLeader, type OldLeaderFault } from './old-leader.ts'
 import {
-  type Deed,
   describeAction,
+  type Fault,
   type FaultAction,
   type FaultPlan,
   type PartitionShape,
@@ -26,8 +26,8 @@ const ASKER_WITHIN_MS = 2_000
 const AMBUSH_MS = 10
 
 /**
- * Does to a cluster what a plan says, at the planned times, and ends all faults with `heal`. Every deed is
- * one line of the trace. Deeds may overlap: a process is up again when the last crash allows it, a link is
+ * Does to a cluster what a plan says, at the planned times, and ends all faults with `heal`. Every fault is
+ * one line of the trace. Faults may overlap: a process is up again when the last crash allows it, a link is
  * whole when the last cut has ended. Each action can be left out of the plan without an effect on the others.
  *
  * @example
@@ -75,10 +75,10 @@ export class Nemesis {
   do(action: FaultAction): void {
     if (this.#healing || (this.#hasOldCopy && !AFTER_AN_OLD_COPY.includes(action.kind))) return
     this.#cluster.note(describeAction(action))
-    const { deed } = action
-    if (deed.type === 'ambush' || ('target' in deed && deed.target.role === 'asker'))
-      this.#whenAsked(deed, deed.target, ASKER_WITHIN_MS)
-    else this.#act(deed)
+    const { fault } = action
+    if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
+      this.#whenAsked(fault, fault.target, ASKER_WITHIN_MS)
+    else this.#act(fault)
   }
 
   /** True when everything that `heal` has begun is done. */
@@ -101,7 +101,7 @@ export class Nemesis {
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
     // Coordinators that were restored from an old copy may know of a drain that had ended.
-    for (const { name } of this.#cluster.sight.servers) this.#cluster.undrain(name)
+    for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
     const beyond = this.#plan.kinds.includes('drift-beyond')
     for (const name of this.#everybody()) {
@@ -123,12 +123,8 @@ export class Nemesis {
 
   /** All processes, in an order that never depends on what has happened. */
   #everybody(): string[] {
-    const { sight, clients } = this.#cluster
-    return [
-      ...sight.coordinators.map(({ name }) => name),
-      ...sight.servers.map(({ name }) => name),
-      ...clients,
-    ]
+    const { view, clients } = this.#cluster
+    return [...view.coordinators.map(({ name }) => name), ...view.servers.map(({ name }) => name), ...clients]
   }
 
   #after(ms: number, run: () => void): void {
@@ -139,81 +135,81 @@ export class Nemesis {
     this.#timers.add(timer)
   }
 
-  #whenAsked(deed: Deed, asker: Target, leftMs: number): void {
+  #whenAsked(fault: Fault, asker: Target, leftMs: number): void {
     const everyMs = asker.role === 'mover' ? AMBUSH_MS : ASKER_MS
-    if (this.#who(asker) !== null) this.#act(deed)
-    else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(deed, asker, leftMs - everyMs))
+    if (this.#who(asker) !== null) this.#act(fault)
+    else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(fault, asker, leftMs - everyMs))
   }
 
   #who(target: Target): string | null {
     return resolve(this.#cluster, target)
   }
 
-  #act(deed: Deed): void {
-    switch (deed.type) {
+  #act(fault: Fault): void {
+    switch (fault.type) {
       case 'crash':
         return this.#crashAll(
-          deed.targets.map((target) => this.#who(target)),
-          deed.downMs,
+          fault.targets.map((target) => this.#who(target)),
+          fault.downMs,
         )
       case 'power-cut':
-        return this.#powerCut(deed)
+        return this.#powerCut(fault)
       case 'coordinator-outage':
-        return this.#coordinatorOutage(deed.downMs)
+        return this.#coordinatorOutage(fault.downMs)
       case 'other-coordinators':
-        this.#coordinatorOutage(deed.forMs)
+        this.#coordinatorOutage(fault.forMs)
         this.#cluster.giveAddressesAway(true)
-        return this.#hold(this.#away, 'addresses', deed.forMs, () => this.#cluster.giveAddressesAway(false))
+        return this.#hold(this.#away, 'addresses', fault.forMs, () => this.#cluster.giveAddressesAway(false))
       case 'coordinators-emptied':
-        return this.#loseCoordinators('nothing', 0, deed.downMs)
+        return this.#loseCoordinators('nothing', 0, fault.downMs)
       case 'coordinators-restored':
-        return this.#loseCoordinators('disks', deed.copyAgeMs, deed.downMs)
+        return this.#loseCoordinators('disks', fault.copyAgeMs, fault.downMs)
       case 'partition':
-        return this.#partition(deed.shape, deed.forMs)
+        return this.#partition(fault.shape, fault.forMs)
       case 'one-way':
-        return this.#oneWay(deed)
+        return this.#oneWay(fault)
       case 'link-break':
       case 'slow-link':
-        return this.#oneLink(deed)
+        return this.#oneLink(fault)
       case 'harsh-raft':
-        return this.#harshRaft(deed)
+        return this.#harshRaft(fault)
       case 'old-leader':
-        return this.#oldLeader(deed)
+        return this.#oldLeader(fault)
       case 'add-server': {
         const name = this.#cluster.addServer()
         if (name !== null) this.#cluster.note(`adds ${name}`)
         return
       }
       case 'scale':
-        this.#cluster.scale(deed.replicas)
-        return this.#hold(this.#scaled, 'replicas', deed.forMs, () => this.#cluster.scale(null))
+        this.#cluster.scale(fault.replicas)
+        return this.#hold(this.#scaled, 'replicas', fault.forMs, () => this.#cluster.scale(null))
       case 'scale-chains':
-        return this.#cluster.scaleChains(deed.chains)
+        return this.#cluster.scaleChains(fault.chains)
       case 'balance':
         return this.#cluster.balance()
       case 'session-timeout':
-        return this.#cluster.setSessionTimeout(deed.ms)
+        return this.#cluster.setSessionTimeout(fault.ms)
       case 'override':
-        if (!this.#cluster.override(deed.chain)) this.#cluster.note(`override of ${deed.chain} is refused`)
+        if (!this.#cluster.override(fault.chain)) this.#cluster.note(`override of ${fault.chain} is refused`)
         return
       case 'move-slots': {
-        const takeBack = this.#cluster.moveSlots(deed)
-        return this.#after(deed.forMs, takeBack)
+        const takeBack = this.#cluster.moveSlots(fault)
+        return this.#after(fault.forMs, takeBack)
       }
       case 'client-crash':
-        return this.#crashAll([this.#client(deed.client)], [deed.downMs])
+        return this.#crashAll([this.#client(fault.client)], [fault.downMs])
       case 'client-burst': {
-        const client = this.#client(deed.client)
-        if (client !== null) this.#cluster.burst(client, deed.requests)
+        const client = this.#client(fault.client)
+        if (client !== null) this.#cluster.burst(client, fault.requests)
         return
       }
       default:
-        return this.#toOne(deed)
+        return this.#toOne(fault)
     }
   }
 
   /** Only one such scene runs at a time, because it has several steps. */
-  #oldLeader(deed: OldLeaderDeed): void {
+  #oldLeader(fault: OldLeaderFault): void {
     if (this.#play?.over === false) return
     this.#play = new OldLeader(
       {
@@ -223,7 +219,7 @@ export class Nemesis {
         restore: (pairs) => this.#links.restore(pairs),
         crash: (name, downMs) => this.#crash(name, downMs),
       },
-      deed,
+      fault,
     )
     this.#play.begin()
   }
@@ -233,34 +229,34 @@ export class Nemesis {
     return clients.length === 0 ? null : (clients[index % clients.length] ?? null)
   }
 
-  /** Does a deed to one process. */
-  #toOne(deed: Extract<Deed, { readonly target: Target }>): void {
-    const name = this.#who(deed.target)
+  /** Does a fault to one process. */
+  #toOne(fault: Extract<Fault, { readonly target: Target }>): void {
+    const name = this.#who(fault.target)
     const process = name === null ? null : this.#cluster.process(name)
     if (name === null || process === null) return
-    switch (deed.type) {
+    switch (fault.type) {
       case 'pause':
         process.pause()
-        return this.#hold(this.#paused, name, deed.forMs, () => process.resume())
+        return this.#hold(this.#paused, name, fault.forMs, () => process.resume())
       case 'ambush':
-        return this.#after(deed.afterMs, () => this.#crash(name, deed.downMs))
+        return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
-        process.slowDown(deed.costUs)
-        return this.#hold(this.#slow, name, deed.forMs, () => process.slowDown(0))
+        process.slowDown(fault.costUs)
+        return this.#hold(this.#slow, name, fault.forMs, () => process.slowDown(0))
       case 'slow-disk':
-        return this.#slowDisk(name, deed)
+        return this.#slowDisk(name, fault)
       case 'full-disk':
-        return this.#fullDisk(name, deed)
+        return this.#fullDisk(name, fault)
       case 'bit-rot':
-        return this.#bitRot(name, deed.downMs)
+        return this.#bitRot(name, fault.downMs)
       case 'clock-rate':
-        return process.setClockRate(deed.rate)
+        return process.setClockRate(fault.rate)
       case 'wall-jump':
-        return process.skewWallClock(deed.ms)
+        return process.skewWallClock(fault.ms)
       case 'move-head': {
-        const { chain, cutMs: forMs, crashes } = deed
+        const { chain, cutMs: forMs, crashes } = fault
         const target = { role: 'yielder', chain } as const
-        const atTurn = (then: Deed) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
+        const atTurn = (then: Fault) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
         if (forMs) atTurn({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
         if (crashes) atTurn({ type: 'crash', targets: [crashes], downMs: [500] })
         return this.#cluster.moveHead(chain, name)
@@ -268,7 +264,7 @@ export class Nemesis {
       case 'drain':
         if (!this.#isServer(name)) return
         this.#cluster.drain(name)
-        return this.#hold(this.#drained, name, deed.forMs, () => this.#cluster.undrain(name))
+        return this.#hold(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
       default:
         return // `one-way` strikes links
     }
@@ -311,13 +307,13 @@ export class Nemesis {
       this.#coordinatorOutage(downMs)
       putBack()
       // Their disks are new. To empty one of them later would lose what its ensemble counts on.
-      for (const { name } of this.#cluster.sight.coordinators) this.#rotten.delete(name)
+      for (const { name } of this.#cluster.view.coordinators) this.#rotten.delete(name)
     }
     this.#after(copyAgeMs, lose)
   }
 
   #coordinatorOutage(downMs: number): void {
-    const names = this.#cluster.sight.coordinators.map(({ name }) => name)
+    const names = this.#cluster.view.coordinators.map(({ name }) => name)
     this.#crashAll(
       names,
       names.map(() => downMs),
@@ -341,18 +337,18 @@ export class Nemesis {
     if (this.#cluster.process(name)?.alive === false) this.#cluster.start(name)
   }
 
-  #powerCut({ downMs, spreadMs }: Extract<Deed, { type: 'power-cut' }>): void {
-    const { coordinators, servers } = this.#cluster.sight
+  #powerCut({ downMs, spreadMs }: Extract<Fault, { type: 'power-cut' }>): void {
+    const { coordinators, servers } = this.#cluster.view
     const names = [...coordinators, ...servers].map(({ name }) => name)
-    const dice = this.#dice('power-cut')
+    const rng = this.#rng('power-cut')
     this.#crashAll(
       names,
-      names.map(() => Math.round(downMs + spreadMs * dice.fraction())),
+      names.map(() => Math.round(downMs + spreadMs * rng.fraction())),
     )
   }
 
-  /** The dice of one deed depend on the seed and the moment only, not on what other deeds have thrown. */
-  #dice(name: string): Rng {
+  /** The rng of one fault depend on the seed and the moment only, not on what other faults have thrown. */
+  #rng(name: string): Rng {
     return new Rng(this.#plan.seed).fork(`${name} ${this.#cluster.scheduler.nowUs}`)
   }
 
@@ -369,7 +365,7 @@ export class Nemesis {
   #pairsOf(shape: PartitionShape, names: readonly string[]): [string, string][] {
     if (shape.type === 'control') {
       const alone = this.#who(shape.target)
-      const { coordinators } = this.#cluster.sight
+      const { coordinators } = this.#cluster.view
       return alone === null
         ? []
         : coordinators.flatMap(({ name }) => (name === alone ? [] : bothWays(alone, name)))
@@ -387,28 +383,28 @@ export class Nemesis {
     return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
   }
 
-  #oneWay({ target, mute, share, forMs }: Extract<Deed, { type: 'one-way' }>): void {
+  #oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
     const name = this.#who(target)
     if (name === null) return
-    const dice = this.#dice(`one-way ${name}`)
-    const others = this.#everybody().filter((other) => other !== name && dice.chance(share))
+    const rng = this.#rng(`one-way ${name}`)
+    const others = this.#everybody().filter((other) => other !== name && rng.chance(share))
     const pairs = others.map((other): [string, string] => (mute === 'out' ? [name, other] : [other, name]))
     this.#links.cut(pairs)
     this.#after(forMs, () => this.#links.restore(pairs))
   }
 
-  #oneLink(deed: Extract<Deed, { type: 'link-break' | 'slow-link' }>): void {
+  #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' }>): void {
     const [a, b] =
-      deed.type === 'link-break'
-        ? [this.#who(deed.a), this.#who(deed.b)]
-        : [this.#who(deed.from), this.#who(deed.to)]
+      fault.type === 'link-break'
+        ? [this.#who(fault.a), this.#who(fault.b)]
+        : [this.#who(fault.from), this.#who(fault.to)]
     if (a === null || b === null || a === b) return
-    if (deed.type === 'link-break') return this.#cluster.network.break(a, b)
-    this.#links.slow(a, b, deed.factor)
-    this.#after(deed.forMs, () => this.#links.endSlow(a, b))
+    if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
+    this.#links.slow(a, b, fault.factor)
+    this.#after(fault.forMs, () => this.#links.endSlow(a, b))
   }
 
-  #harshRaft({ model, forMs }: Extract<Deed, { type: 'harsh-raft' }>): void {
+  #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
     const mine = ++this.#harsh
     this.#cluster.harshRaft(model)
     this.#after(forMs, () => {
@@ -418,7 +414,7 @@ export class Nemesis {
 
   // Disks.
 
-  #slowDisk(name: string, { factor, forMs }: Extract<Deed, { type: 'slow-disk' }>): void {
+  #slowDisk(name: string, { factor, forMs }: Extract<Fault, { type: 'slow-disk' }>): void {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.slowness = factor
@@ -430,7 +426,7 @@ export class Nemesis {
   /**
    * A process reacts to a full disk by itself. It takes part again after there is room and it was restarted.
    */
-  #fullDisk(name: string, { forMs, downMs }: Extract<Deed, { type: 'full-disk' }>): void {
+  #fullDisk(name: string, { forMs, downMs }: Extract<Fault, { type: 'full-disk' }>): void {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.full = true
@@ -480,8 +476,8 @@ export class Nemesis {
    */
   #emptyRottenDisks(): void {
     for (const name of [...this.#rotten]) {
-      const others = this.#cluster.sight.coordinators.filter((one) => one.name !== name)
-      const safe = others.every(({ raft }) => raft !== null) && leaderOf(this.#cluster.sight) !== null
+      const others = this.#cluster.view.coordinators.filter((one) => one.name !== name)
+      const safe = others.every(({ raft }) => raft !== null) && leaderOf(this.#cluster.view) !== null
       if (this.#isServer(name) || safe) this.#empty(name)
     }
     if (this.#rotten.size > 0)
@@ -489,7 +485,7 @@ export class Nemesis {
   }
 
   #isServer(name: string): boolean {
-    return this.#cluster.sight.servers.some((server) => server.name === name)
+    return this.#cluster.view.servers.some((server) => server.name === name)
   }
 }
 

@@ -1,9 +1,9 @@
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { FaultTarget } from '../cluster-faults.ts'
-import type { Deed } from './plan.ts'
+import type { Fault } from './plan.ts'
 import { leaderOf } from './targets.ts'
 
-export type OldLeaderDeed = Extract<Deed, { readonly type: 'old-leader' }>
+export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
 /** The faults that the nemesis makes for this scene, and ends when it heals. */
 interface OldLeaderTools {
@@ -36,27 +36,27 @@ const STALLED = 10_000
  */
 export class OldLeader {
   readonly #tools: OldLeaderTools
-  readonly #deed: OldLeaderDeed
+  readonly #fault: OldLeaderFault
   readonly #names: readonly string[]
   over = false
   #pairs: readonly [string, string][] = []
 
-  constructor(tools: OldLeaderTools, deed: OldLeaderDeed) {
+  constructor(tools: OldLeaderTools, fault: OldLeaderFault) {
     this.#tools = tools
-    this.#deed = deed
-    this.#names = tools.cluster.sight.coordinators.map(({ name }) => name)
+    this.#fault = fault
+    this.#names = tools.cluster.view.coordinators.map(({ name }) => name)
   }
 
   begin(): void {
     const { cluster } = this.#tools
-    const a = leaderOf(cluster.sight)
+    const a = leaderOf(cluster.view)
     const raft = a === null ? null : this.#raft(a)
     if (a === null || raft === null || this.#names.length < 3) return this.#end()
     const { term } = raft
     // A still receives the requests of clients.
     this.#cutPairs(this.#names.filter((name) => name !== a).map((name) => [a, name]))
-    for (const client of cluster.clients) cluster.burst(client, this.#deed.tail)
-    const hasTail = () => raft.log.last - raft.commit >= this.#deed.tail
+    for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
+    const hasTail = () => raft.log.last - raft.commit >= this.#fault.tail
     this.#when(
       hasTail,
       TAIL_WITHIN_MS,
@@ -71,7 +71,7 @@ export class OldLeader {
       if (c === null) return false
       const raft = this.#raft(c)
       if (raft?.role.type !== 'leader') return false
-      return this.#deed.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
+      return this.#fault.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
     }
     this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
   }
@@ -84,7 +84,7 @@ export class OldLeader {
     const helpers = this.#names.filter((name) => name !== a && name !== c)
     const majority = [a, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
     this.#only(majority)
-    if (this.#deed.meanwhile === 'commits')
+    if (this.#fault.meanwhile === 'commits')
       return this.#when(
         () => this.#leaderAbove(term) !== null,
         ELECTED_WITHIN_MS,
@@ -126,7 +126,7 @@ export class OldLeader {
     cluster.note(`old leader ${a} crashes`)
     const term = this.#raft(a)?.term ?? 0
     this.#slow(a, 1)
-    this.#tools.crash(a, this.#deed.downMs)
+    this.#tools.crash(a, this.#fault.downMs)
     this.#only([a, ...this.#names.filter((name) => !majority.includes(name))])
     this.#when(
       () => this.#leaderAbove(term) !== null,
@@ -166,7 +166,7 @@ export class OldLeader {
   }
 
   #raft(name: string): Raft | null {
-    return this.#tools.cluster.sight.coordinators.find((one) => one.name === name)?.raft ?? null
+    return this.#tools.cluster.view.coordinators.find((one) => one.name === name)?.raft ?? null
   }
 
   #isDurable(name: string): boolean {
@@ -174,7 +174,7 @@ export class OldLeader {
   }
 
   #leaderAbove(term: number): string | null {
-    const name = leaderOf(this.#tools.cluster.sight)
+    const name = leaderOf(this.#tools.cluster.view)
     return name !== null && (this.#raft(name)?.term ?? 0) > term ? name : null
   }
 

@@ -60,10 +60,10 @@ export type PartitionShape = ValueOf<typeof shape>
 const harsh = object({ duplicate: share, late: share, lateUs: amount, lose: share })
 
 /**
- * One thing that is done to the cluster. A deed that lasts has its own duration, so that each action can be
+ * One thing that is done to the cluster. A fault that lasts has its own duration, so that each action can be
  * left out by itself.
  */
-const deed = variants('type', {
+const fault = variants('type', {
   // All targets crash at the same moment, and each starts again after its own time.
   crash: { targets: listOf(target), downMs: listOf(amount) },
   'power-cut': { downMs: amount, spreadMs: amount },
@@ -106,10 +106,10 @@ const deed = variants('type', {
   'client-crash': { client: count, downMs: amount },
   'client-burst': { client: count, requests: count },
 })
-export type Deed = ValueOf<typeof deed>
+export type Fault = ValueOf<typeof fault>
 
 const kind = oneOf(ALL_KINDS)
-const action = object({ kind, atMs: amount, deed })
+const action = object({ kind, atMs: amount, fault })
 export type FaultAction = ValueOf<typeof action>
 
 /** Conditions that stay the same for a whole run. */
@@ -140,18 +140,18 @@ export type FaultPlan = ValueOf<typeof plan> & {
 /** Checks a plan that was read as JSON. @throws {RangeError} it names the field and what may be there. */
 export const checkedPlan: Field<FaultPlan> = (data, where) => {
   const checked: FaultPlan = plan(data, where)
-  for (const [i, { deed: done }] of checked.actions.entries())
+  for (const [i, { fault: done }] of checked.actions.entries())
     if (done.type === 'crash' && done.targets.length !== done.downMs.length)
-      throw new FieldError(`${where}.actions.${i}.deed.downMs`, 'has not one time for each target')
+      throw new FieldError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
   return checked
 }
 
 /** Describes an action in one line of a trace. */
-export function describeAction({ deed }: FaultAction): string {
-  const details = Object.entries(deed)
+export function describeAction({ fault }: FaultAction): string {
+  const details = Object.entries(fault)
     .filter(([name]) => name !== 'type')
     .map(([name, value]) => `${name}=${describeValue(value)}`)
-  return [deed.type, ...details].join(' ')
+  return [fault.type, ...details].join(' ')
 }
 
 function describeValue(value: unknown): string {

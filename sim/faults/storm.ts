@@ -1,7 +1,7 @@
 import type { Rng } from '../kernel/rng.ts'
 import { type DrawOptions, drawOldLeader } from './draw.ts'
 import type { FaultKind } from './kinds.ts'
-import type { Deed, Environment, FaultAction, FaultPlan, Target } from './plan.ts'
+import type { Environment, Fault, FaultAction, FaultPlan, Target } from './plan.ts'
 
 /**
  * Draws a storm of elections. The run has only coordinators and clients of their tree, and several faults in
@@ -9,14 +9,18 @@ import type { Deed, Environment, FaultAction, FaultPlan, Target } from './plan.t
  * return. In a whole cluster elections are rare, and uncommitted entries are rarer.
  */
 export function drawStorm(rng: Rng, options: DrawOptions): FaultPlan {
-  const dice: Dice = { rng: rng.fork('storm'), names: options.coordinators, durationMs: options.durationMs }
+  const context: DrawContext = {
+    rng: rng.fork('storm'),
+    names: options.coordinators,
+    durationMs: options.durationMs,
+  }
   const { seed, durationMs, clients } = options
   const scenes = rng.fork('scenes')
   const type = scenes.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
   const actions =
     type === 'scenes' ? drawScenes(scenes, durationMs) : type === 'echoes' ? drawEchoes(scenes, options) : []
   // Scenes need some quiet. Without scenes there is none.
-  actions.push(...drawTrouble(dice, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
+  actions.push(...drawTrouble(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
   return { seed, durationMs, clients, kinds: KINDS, storm: true, environment, actions }
@@ -25,7 +29,7 @@ export function drawStorm(rng: Rng, options: DrawOptions): FaultPlan {
 const TROUBLE = ['crash', 'partition', 'one-way', 'link-break', 'slow-disk', 'pause', 'harsh-raft'] as const
 const KINDS: readonly FaultKind[] = [...TROUBLE, 'elections']
 
-interface Dice {
+interface DrawContext {
   readonly rng: Rng
   readonly names: readonly string[]
   readonly durationMs: number
@@ -44,7 +48,7 @@ function drawScenes(rng: Rng, durationMs: number): FaultAction[] {
 }
 
 function drawScene(rng: Rng, atMs: number): FaultAction[] {
-  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, deed: drawOldLeader(rng) }]
+  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: drawOldLeader(rng) }]
   // The leader sleeps while others are elected and commit. When it wakes up, requests of its clients reach it
   // before that news does (Raft §8).
   const target: Target = { role: 'leader' }
@@ -52,8 +56,8 @@ function drawScene(rng: Rng, atMs: number): FaultAction[] {
   const shape = { type: 'alone', target, clientsToo: false } as const
   const forMs = asleepMs + rng.scale(200, 1_000)
   return [
-    { kind: 'partition', atMs, deed: { type: 'partition', shape, forMs } },
-    { kind: 'pause', atMs, deed: { type: 'pause', target, forMs: asleepMs } },
+    { kind: 'partition', atMs, fault: { type: 'partition', shape, forMs } },
+    { kind: 'pause', atMs, fault: { type: 'pause', target, forMs: asleepMs } },
   ]
 }
 
@@ -67,19 +71,19 @@ function drawEchoes(rng: Rng, { coordinators, clients, durationMs }: DrawOptions
   const model = { duplicate: 0.8, late: 0, lateUs, lose: 0 }
   const kind = 'link-break'
   const actions: FaultAction[] = [
-    { kind: 'harsh-raft', atMs: 500, deed: { type: 'harsh-raft', model, forMs: durationMs } },
+    { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
   ]
   const gapMs = rng.scale(50, 500)
   for (let at = 1_000; at < durationMs * 0.95; at += 2 * gapMs * rng.fraction()) {
     const a: Target = { role: 'client', index: rng.below(clients) }
     for (const name of coordinators)
-      actions.push({ kind, atMs: Math.round(at), deed: { type: kind, a, b: { role: 'process', name } } })
+      actions.push({ kind, atMs: Math.round(at), fault: { type: kind, a, b: { role: 'process', name } } })
   }
   return actions
 }
 
-function drawTrouble(dice: Dice, gaps: readonly [number, number]): FaultAction[] {
-  const { rng, durationMs } = dice
+function drawTrouble(context: DrawContext, gaps: readonly [number, number]): FaultAction[] {
+  const { rng, durationMs } = context
   const gapMs = rng.scale(...gaps)
   const kinds = TROUBLE.filter(() => rng.chance(0.6))
   const actions: FaultAction[] = []
@@ -88,51 +92,51 @@ function drawTrouble(dice: Dice, gaps: readonly [number, number]): FaultAction[]
     atMs += -Math.log(1 - rng.fraction()) * gapMs
     if (atMs > durationMs * 0.95) return actions
     const kind = rng.pick(kinds)
-    actions.push({ kind, atMs: Math.round(atMs), deed: DEEDS[kind](dice) })
+    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
   }
 }
 
 /** Draws the leader more often than all others together. */
-function anyOf({ rng, names }: Dice): Target {
+function anyOf({ rng, names }: DrawContext): Target {
   return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
 }
 
 /** Shorter than an election, or as long as a few elections. */
-const forMs = ({ rng }: Dice) => rng.scale(20, 3_000)
+const forMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
 
-const DEEDS: { readonly [K in (typeof TROUBLE)[number]]: (dice: Dice) => Deed } = {
-  crash: (dice) => ({ type: 'crash', targets: [anyOf(dice)], downMs: [dice.rng.scale(2, 1_500)] }),
-  partition: (dice) => ({
+const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext) => Fault } = {
+  crash: (context) => ({ type: 'crash', targets: [anyOf(context)], downMs: [context.rng.scale(2, 1_500)] }),
+  partition: (context) => ({
     type: 'partition',
-    shape: dice.rng.chance(0.7)
-      ? { type: 'alone', target: anyOf(dice), clientsToo: false }
-      : { type: 'halves', share: 0.5, order: dice.rng.below(1_000_000) },
-    forMs: forMs(dice),
+    shape: context.rng.chance(0.7)
+      ? { type: 'alone', target: anyOf(context), clientsToo: false }
+      : { type: 'halves', share: 0.5, order: context.rng.below(1_000_000) },
+    forMs: forMs(context),
   }),
-  'one-way': (dice) => ({
+  'one-way': (context) => ({
     type: 'one-way',
-    target: anyOf(dice),
-    mute: dice.rng.pick(['out', 'in'] as const),
-    share: dice.rng.pick([0.5, 1]),
-    forMs: forMs(dice),
+    target: anyOf(context),
+    mute: context.rng.pick(['out', 'in'] as const),
+    share: context.rng.pick([0.5, 1]),
+    forMs: forMs(context),
   }),
-  'link-break': (dice) => ({ type: 'link-break', a: anyOf(dice), b: anyOf(dice) }),
-  'slow-disk': (dice) => ({
+  'link-break': (context) => ({ type: 'link-break', a: anyOf(context), b: anyOf(context) }),
+  'slow-disk': (context) => ({
     type: 'slow-disk',
-    target: anyOf(dice),
-    factor: dice.rng.scale(5, 300),
-    forMs: forMs(dice),
+    target: anyOf(context),
+    factor: context.rng.scale(5, 300),
+    forMs: forMs(context),
   }),
-  pause: (dice) => ({ type: 'pause', target: anyOf(dice), forMs: dice.rng.scale(20, 1_500) }),
-  'harsh-raft': (dice) => ({
+  pause: (context) => ({ type: 'pause', target: anyOf(context), forMs: context.rng.scale(20, 1_500) }),
+  'harsh-raft': (context) => ({
     type: 'harsh-raft',
     model: {
-      duplicate: dice.rng.pick([0, 0.2]),
-      late: dice.rng.pick([0, 0.2]),
-      lateUs: dice.rng.scale(1_000, 2_000_000),
-      lose: dice.rng.pick([0, 0.1, 0.3]),
+      duplicate: context.rng.pick([0, 0.2]),
+      late: context.rng.pick([0, 0.2]),
+      lateUs: context.rng.scale(1_000, 2_000_000),
+      lose: context.rng.pick([0, 0.1, 0.3]),
     },
-    forMs: dice.rng.scale(300, 8_000),
+    forMs: context.rng.scale(300, 8_000),
   }),
 }
 

@@ -2,7 +2,7 @@ import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { type FaultTarget, presentChain } from '../cluster-faults.ts'
-import type { ClusterSight } from '../observer/sight.ts'
+import type { ClusterView } from '../observer/view.ts'
 import type { Target } from './plan.ts'
 
 /** Finds the process that a symbolic target means now. Null: there is none, so the fault does not strike. */
@@ -11,9 +11,9 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
     case 'process':
       return cluster.process(target.name) === null ? null : target.name
     case 'leader':
-      return leaderOf(cluster.sight)
+      return leaderOf(cluster.view)
     case 'follower':
-      return cluster.sight.coordinators.find(({ raft }) => raft?.role.type === 'follower')?.name ?? null
+      return cluster.view.coordinators.find(({ raft }) => raft?.role.type === 'follower')?.name ?? null
     case 'manager':
       return cluster.manager()
     case 'mover':
@@ -21,10 +21,10 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
-      return replicaThat(cluster.sight, target.chain, ({ question }) => question?.kind === 'version')
+      return replicaThat(cluster.view, target.chain, ({ question }) => question?.kind === 'version')
     case 'yielder':
       if (cluster.config(target.chain)?.yielding) return null
-      return replicaThat(cluster.sight, target.chain, ({ reportState }) => reportState === 'yielded')
+      return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
       const config = cluster.config(presentChain(cluster, target.chain))
       return config === null ? null : placeIn(config, target.role)
@@ -39,7 +39,7 @@ function moverOf(cluster: FaultTarget, part: 'manager' | 'from' | 'to'): string 
 }
 
 /** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
-export function leaderOf({ coordinators }: ClusterSight): string | null {
+export function leaderOf({ coordinators }: ClusterView): string | null {
   let best: { readonly name: string; readonly term: number } | null = null
   for (const { name, raft } of coordinators) {
     if (raft?.role.type === 'leader' && raft.term > (best?.term ?? -1)) best = { name, term: raft.term }
@@ -48,7 +48,7 @@ export function leaderOf({ coordinators }: ClusterSight): string | null {
 }
 
 function replicaThat(
-  { servers }: ClusterSight,
+  { servers }: ClusterView,
   chain: string,
   fits: (replica: Replica) => boolean,
 ): string | null {
@@ -74,10 +74,10 @@ function placeIn(
  * must be there (docs/OPERATIONS.md, Data directories). A lease that lives shows it; a tree may lag behind.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
-  const { sight } = cluster
-  const trees = sight.coordinators.flatMap(({ tree }) => tree ?? [])
+  const { view } = cluster
+  const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
   const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
-  return sight.servers.every(
+  return view.servers.every(
     (server) =>
       cluster.process(server.name)?.alive === true &&
       newest?.nodes.has(`${PATHS.servers}/${server.name}`) === true &&
@@ -98,7 +98,7 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
  *   Losing coordinators).
  */
 export function mayLose(cluster: FaultTarget, name: string, rotten: ReadonlySet<string>): boolean {
-  const { coordinators, servers } = cluster.sight
+  const { coordinators, servers } = cluster.view
   if (coordinators.some((one) => one.name === name))
     return coordinators.length > 2 && !coordinators.some((one) => rotten.has(one.name))
   if (servers.some((one) => rotten.has(one.name)) || cluster.process(name)?.alive !== false) return false

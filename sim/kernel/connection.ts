@@ -1,5 +1,5 @@
 import type { NetworkModel } from './network-model.ts'
-import type { NetworkWatcher, Parcel, ParcelDeed, ParcelSight } from './parcel.ts'
+import type { NetworkWatcher, Parcel, ParcelFault, ParcelView } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -9,7 +9,7 @@ import type { Scheduler } from './scheduler.ts'
  */
 export interface LinkEvents {
   onOpen?(): void
-  onReceive(body: unknown): void
+  onReceive(payload: unknown): void
   onDown(reason: string): void
 }
 
@@ -20,7 +20,7 @@ export interface LinkEvents {
 export interface Link {
   readonly peer: string
   readonly open: boolean
-  send(body: unknown): void
+  send(payload: unknown): void
   close(): void
 }
 
@@ -42,7 +42,7 @@ interface Medium {
 
 interface End {
   readonly process: SimProcess
-  readonly life: number
+  readonly incarnation: number
   events: LinkEvents | null
   /** Arrival of the newest message. Nothing that is sent later arrives before it. */
   lastArrivalUs: number
@@ -74,7 +74,7 @@ export class Connection {
   readonly #scheduler: Scheduler
   readonly #near: End
   readonly #to: string
-  readonly #door: string
+  readonly #listener: string
   #far: End | null = null
   readonly #arriveNear = () => this.#arrive(this.#near)
   readonly #arriveFar = () => this.#arrive(this.#far as End)
@@ -88,12 +88,12 @@ export class Connection {
   constructor(
     network: Medium,
     scheduler: Scheduler,
-    { from, to, door, events }: { from: SimProcess; to: string; door: string; events: LinkEvents },
+    { from, to, listener, events }: { from: SimProcess; to: string; listener: string; events: LinkEvents },
   ) {
     this.#network = network
     this.#scheduler = scheduler
     this.#to = to
-    this.#door = door
+    this.#listener = listener
     this.#near = newEnd(from, events)
     this.dialler = this.#linkOf(this.#near, to)
     from.onCrash(() => this.#endCrashed(this.#near))
@@ -106,7 +106,7 @@ export class Connection {
       get open() {
         return isOpen()
       },
-      send: (body) => this.#send(end, body),
+      send: (payload) => this.#send(end, payload),
       close: () => this.#close(end),
     }
   }
@@ -180,21 +180,21 @@ export class Connection {
     for (const end of [this.#near, this.#far]) if (end?.closed) this.#endOther(end, 'reset', true)
   }
 
-  #send(from: End, body: unknown): void {
+  #send(from: End, payload: unknown): void {
     if (this.#broken || from.closed) return
     const to = this.#otherOf(from)
     const waits = to === null || (from === this.#near && !this.#opened)
     const parcel: Parcel = {
       id: this.#network.nextParcelId(),
       number: ++from.sent,
-      body,
+      payload,
       sentUs: this.#scheduler.nowUs,
       dueUs: -1,
       stops: 0,
       stopped: false,
       dropped: false,
     }
-    this.#network.watcher?.sent(this.#sightOf(from, parcel, null))
+    this.#network.watcher?.sent(this.#viewOf(from, parcel, null))
     if (waits || from.held.length > 0 || this.#network.isCut(from.process.name, to.process.name))
       from.held.push(parcel)
     else this.#transmit(from, to, parcel)
@@ -208,7 +208,7 @@ export class Connection {
 
   #transmit(from: End, to: End, parcel: Parcel): void {
     const { prices } = this.#network.model
-    const leftUs = prices ? from.process.occupyCard(prices.cardUs(parcel.body)) : this.#scheduler.nowUs
+    const leftUs = prices ? from.process.occupyCard(prices.cardUs(parcel.payload)) : this.#scheduler.nowUs
     const arrivalUs = leftUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.coming.push(parcel)
@@ -254,9 +254,9 @@ export class Connection {
     to.received++
     if (parcel.dropped) return
     this.#network.delivered++
-    if (!to.process.alive || to.process.life !== to.life) return
+    if (!to.process.alive || to.process.incarnation !== to.incarnation) return
     const { prices } = this.#network.model
-    if (prices) to.process.occupy(prices.cpuUs(parcel.body))
+    if (prices) to.process.occupy(prices.cpuUs(parcel.payload))
     to.arrived.push(parcel)
     to.process.run(to === this.#near ? this.#receiveNear : this.#receiveFar)
   }
@@ -267,58 +267,58 @@ export class Connection {
     if (end.closed || parcel === undefined) return
     const { watcher } = this.#network
     const from = this.#otherOf(end)
-    const body =
-      watcher === null || from === null ? parcel.body : watcher.handles(this.#sightOf(from, parcel, null))
-    end.events?.onReceive(body)
+    const payload =
+      watcher === null || from === null ? parcel.payload : watcher.handles(this.#viewOf(from, parcel, null))
+    end.events?.onReceive(payload)
   }
 
   // What a visitor does by hand.
 
-  #sightOf(from: End, parcel: Parcel, held: ParcelSight['held']): ParcelSight {
+  #viewOf(from: End, parcel: Parcel, held: ParcelView['held']): ParcelView {
     const { name } = this.#near.process
-    const { id, body, sentUs, dueUs } = parcel
+    const { id, payload, sentUs, dueUs } = parcel
     const byDialler = from === this.#near
     const [a, b] = byDialler ? [name, this.#to] : [this.#to, name]
     const due = held === null ? dueUs : null
-    return { id, from: a, to: b, byDialler, door: this.#door, body, sentUs, dueUs: due, held }
+    return { id, from: a, to: b, byDialler, listener: this.#listener, payload, sentUs, dueUs: due, held }
   }
 
-  parcels(): ParcelSight[] {
+  parcels(): ParcelView[] {
     if (this.#broken) return []
-    const sights: ParcelSight[] = []
+    const views: ParcelView[] = []
     for (const end of [this.#near, this.#far]) {
       const from = end === null ? null : this.#otherOf(end)
       if (end === null) continue
       const waits = !this.#opened && end === this.#near
       for (const parcel of end.held)
-        if (!parcel.dropped) sights.push(this.#sightOf(end, parcel, waits ? 'connecting' : 'cut'))
+        if (!parcel.dropped) views.push(this.#viewOf(end, parcel, waits ? 'connecting' : 'cut'))
       if (from === null) continue
       let behind = false
       for (const parcel of end.coming) {
         if (parcel.dropped) continue
-        sights.push(this.#sightOf(from, parcel, parcel.stopped ? 'hand' : behind ? 'behind' : null))
+        views.push(this.#viewOf(from, parcel, parcel.stopped ? 'hand' : behind ? 'behind' : null))
         behind ||= parcel.stopped
       }
     }
-    return sights
+    return views
   }
 
   /** @returns undefined where the message is not of this connection. */
-  byHand(id: number, deed: ParcelDeed): string | null | undefined {
+  byHand(id: number, fault: ParcelFault): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
       const waiting = end.held.find((parcel) => parcel.id === id)
-      if (waiting !== undefined && deed.type === 'deliver') return 'its link is cut, or not yet open'
+      if (waiting !== undefined && fault.type === 'deliver') return 'its link is cut, or not yet open'
       const place = end.coming.findIndex((parcel) => parcel.id === id)
       const parcel = waiting ?? end.coming[place]
       if (parcel === undefined || parcel.dropped) continue
       parcel.stops++
-      parcel.stopped = deed.type === 'hold' || deed.type === 'delay'
-      if (deed.type === 'break') this.break('reset')
-      else if (deed.type === 'drop') this.#drop(parcel)
-      else if (deed.type === 'deliver') this.#deliverUpTo(end, place)
-      else if (deed.type === 'delay') this.#delay(parcel, deed.byUs)
+      parcel.stopped = fault.type === 'hold' || fault.type === 'delay'
+      if (fault.type === 'break') this.break('reset')
+      else if (fault.type === 'drop') this.#drop(parcel)
+      else if (fault.type === 'deliver') this.#deliverUpTo(end, place)
+      else if (fault.type === 'delay') this.#delay(parcel, fault.byUs)
       this.#goOn(this.#near)
       if (this.#far !== null) this.#goOn(this.#far)
       return null
@@ -367,8 +367,8 @@ export class Connection {
   }
 
   #tell(end: End, tell: (events: LinkEvents) => void): void {
-    const { process, life } = end
-    if (!process.alive || process.life !== life) return
+    const { process, incarnation } = end
+    if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
       if (!end.closed && end.events !== null) tell(end.events)
     })
@@ -429,7 +429,7 @@ export class Connection {
 
 const newEnd = (process: SimProcess, events: LinkEvents | null): End => ({
   process,
-  life: process.life,
+  incarnation: process.incarnation,
   events,
   lastArrivalUs: 0,
   held: [],

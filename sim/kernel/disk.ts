@@ -77,7 +77,7 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
   }
 
   /**
-   * Begins a life.
+   * Begins an incarnation.
    *
    * @returns the records that survived, in order.
    * @throws {RottenLogError} a record does not hold what was written.
@@ -112,11 +112,11 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
     this.#syncing = true
     this.#again = false
     const { process } = this.#disk
-    const { life } = process
+    const { incarnation } = process
     const upTo = this.lastPosition
     const events = this.#events
     process.kernel.scheduler.after(this.#disk.fsyncUs(), () => {
-      if (process.life !== life || !process.alive) return
+      if (process.incarnation !== incarnation || !process.alive) return
       // The disk is done now. A process that is paused hears of it later.
       this.onSynced(upTo)
       this.#syncing = false

@@ -15,9 +15,9 @@ export interface NetworkModel {
 /** The cost of a message at its two ends, in microseconds. Only worlds that measure have one. */
 export interface MessagePrices {
   /** Time that the sender's network card needs for it. The latency begins after that. */
-  cardUs(body: unknown): number
+  cardUs(payload: unknown): number
   /** Time that the receiver is busy with it. Its effects come after that. */
-  cpuUs(body: unknown): number
+  cpuUs(payload: unknown): number
 }
 
 export const LAN: NetworkModel = {

@@ -1,6 +1,6 @@
 import { type Acceptor, Connection, type Link, type LinkEvents } from './connection.ts'
 import { LAN, type NetworkModel } from './network-model.ts'
-import type { NetworkWatcher, ParcelDeed, ParcelSight } from './parcel.ts'
+import type { NetworkWatcher, ParcelFault, ParcelView } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -33,10 +33,10 @@ export class Network {
   }
 
   /**
-   * Accepts connections at this door (`peer`, `client`...) from now on, until the life of the process ends.
+   * Accepts connections at this listener (`peer`, `client`...) from now on, until the incarnation of the process ends.
    */
-  listen(process: SimProcess, door: string, accept: Acceptor): void {
-    const name = `${process.name}/${door}`
+  listen(process: SimProcess, listener: string, accept: Acceptor): void {
+    const name = `${process.name}/${listener}`
     const entry = { process, accept }
     this.#acceptors.set(name, entry)
     process.onCrash(() => {
@@ -51,14 +51,14 @@ export class Network {
   standIn: (from: string, to: string) => string = (_, to) => to
 
   /**
-   * Connects to a door of another process, which sees the dialler under the name `as`. Messages that are sent
+   * Connects to a listener of another process, which sees the dialler under the name `as`. Messages that are sent
    * before the link is open wait for it.
    */
-  dial(from: SimProcess, to: string, door: string, events: LinkEvents, as = from.name): Link {
-    const connection = new Connection(this, this.#scheduler, { from, to, door, events })
+  dial(from: SimProcess, to: string, listener: string, events: LinkEvents, as = from.name): Link {
+    const connection = new Connection(this, this.#scheduler, { from, to, listener, events })
     this.#connections.add(connection)
     connection.dial(as, () => {
-      const entry = this.#acceptors.get(`${to}/${door}`)
+      const entry = this.#acceptors.get(`${to}/${listener}`)
       return entry?.process.alive ? entry : null
     })
     return connection.dialler
@@ -99,7 +99,7 @@ export class Network {
   // For people who watch, and reach in by hand.
 
   /** Every message that is on its way, in no particular order. */
-  parcels(): ParcelSight[] {
+  parcels(): ParcelView[] {
     return [...this.#connections].flatMap((connection) => connection.parcels())
   }
 
@@ -112,9 +112,9 @@ export class Network {
   }
 
   /** Changes what happens to a message that is on its way. @returns why that is impossible, or null. */
-  byHand(id: number, deed: ParcelDeed): string | null {
+  byHand(id: number, fault: ParcelFault): string | null {
     for (const connection of this.#connections) {
-      const answer = connection.byHand(id, deed)
+      const answer = connection.byHand(id, fault)
       if (answer !== undefined) return answer
     }
     return 'it is no longer on its way'

@@ -9,7 +9,7 @@ export interface Parcel {
   readonly id: number
   /** Number among the messages of this end of its link. */
   readonly number: number
-  readonly body: unknown
+  readonly payload: unknown
   readonly sentUs: number
   /** Time of its arrival, if nothing intervenes. -1: it has not left yet. */
   dueUs: number
@@ -24,15 +24,15 @@ export interface Parcel {
   dropped: boolean
 }
 
-export interface ParcelSight {
+export interface ParcelView {
   readonly id: number
   readonly from: string
   readonly to: string
   /** True: it comes from the end that dialled, so it is a request where the other end answers. */
   readonly byDialler: boolean
-  /** The door at which the link was dialled. */
-  readonly door: string
-  readonly body: unknown
+  /** The listener at which the link was dialled. */
+  readonly listener: string
+  readonly payload: unknown
   readonly sentUs: number
   /** Time of its arrival; null while it is held. */
   readonly dueUs: number | null
@@ -43,17 +43,17 @@ export interface ParcelSight {
  * `deliver`: the message arrives now, with all before it on its link. `hold`: it waits until it is delivered
  * or dropped. `break`: the link breaks, and all messages on it are lost.
  */
-export type ParcelDeed =
+export type ParcelFault =
   | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
   | { readonly type: 'delay'; readonly byUs: number }
 
 export interface NetworkWatcher {
-  sent(parcel: ParcelSight): void
+  sent(parcel: ParcelView): void
   /**
-   * The receiver handles the message now. @returns the body that it gets: the same one, or another in its
+   * The receiver handles the message now. @returns the payload that it gets: the same one, or another in its
    * place.
    */
-  handles(parcel: ParcelSight): unknown
+  handles(parcel: ParcelView): unknown
   /** The message will never arrive. */
   lost(id: number): void
 }

@@ -6,7 +6,7 @@ import type { Trace } from './trace.ts'
 /** Wall clock at the beginning of every run. */
 const WALL_START_MS = 1_700_000_000_000
 /** A turn gathers what arrives within this time. This is the default. */
-const TURN_US = 20
+const ITERATION_US = 20
 /** Most turns that may follow one another without any time between them. More would never end. */
 const TURNS_MAX = 1000
 
@@ -18,7 +18,7 @@ export interface Kernel {
    * A turn gathers what arrives within this time. 0: each event is a turn of its own, which costs one event
    * less. Default: 20.
    */
-  readonly turnUs?: number
+  readonly iterationUs?: number
   /** An unexpected error was thrown: a broken invariant or another bug. The process has ended. */
   onBug(process: SimProcess, error: unknown): void
   /** Called after each thing that a process does, for observers. */
@@ -27,15 +27,15 @@ export interface Kernel {
 
 /**
  * A process of a simulated cluster. It can crash and live again, it can pause while its clock runs on, it can
- * be slow, and its clock has a rate of its own. Everything that it does happens inside `run`. Whatever a life
- * has planned ends with that life.
+ * be slow, and its clock has a rate of its own. Everything that it does happens inside `run`. Whatever an incarnation
+ * has planned ends with that incarnation.
  */
 export class SimProcess {
   readonly name: string
   readonly kernel: Kernel
   readonly rng: Rng
-  /** Number of this life. Callbacks of earlier lives do nothing. */
-  life = 0
+  /** Number of this incarnation. Callbacks of earlier lives do nothing. */
+  incarnation = 0
   /** True: anything that the process does may settle promises. */
   usesPromises = false
   #alive = false
@@ -51,16 +51,16 @@ export class SimProcess {
   #wallSkewMs = 0
   /** The furthest that its wall clock has ever been set back, as a number up to 0. */
   leastWallSkewMs = 0
-  readonly #turnUs: number
-  #turnEnds: (() => void)[] = []
+  readonly #iterationUs: number
+  #iterationEnds: (() => void)[] = []
   /**
-   * True while the process does something. Where turns gather nothing, the end of the turn follows at once.
+   * True while the process does something. Where turns gather nothing, the end of the iteration follows at once.
    */
   #acting = false
 
   constructor(kernel: Kernel, name: string, rng: Rng) {
     this.kernel = kernel
-    this.#turnUs = kernel.turnUs ?? TURN_US
+    this.#iterationUs = kernel.iterationUs ?? ITERATION_US
     this.name = name
     this.rng = rng
   }
@@ -78,19 +78,19 @@ export class SimProcess {
     return this.#costUs
   }
 
-  // Life and death.
+  // Incarnation and death.
 
-  /** Begins a life. `main` builds the process from what the disks hold. */
+  /** Begins an incarnation. `main` builds the process from what the disks hold. */
   start(main: () => void): void {
     if (this.#alive) throw new Error(`${this.name} lives already`)
     this.#alive = true
-    this.life++
+    this.incarnation++
     this.note('start')
     this.#guarded(main)
   }
 
   /**
-   * Ends this life in whatever state it is; the process writes and sends nothing more. Links and disks
+   * Ends this incarnation in whatever state it is; the process writes and sends nothing more. Links and disks
    * listen, and do what the operating system does then.
    */
   crash(why = 'crash'): void {
@@ -98,14 +98,14 @@ export class SimProcess {
     this.note(why)
     this.#alive = false
     this.#held = null
-    this.#turnEnds = []
+    this.#iterationEnds = []
     this.#busyUntilUs = 0
     this.#cardBusyUntilUs = 0
     this.#costUs = 0
     for (const listener of this.#crashListeners.splice(0)) listener()
   }
 
-  /** Registers a function that is called once, when this life ends. */
+  /** Registers a function that is called once, when this incarnation ends. */
   onCrash(listener: () => void): void {
     this.#crashListeners.push(listener)
   }
@@ -153,7 +153,7 @@ export class SimProcess {
   // Doing things.
 
   /**
-   * Does something now, or as soon as the process is no longer paused or busy. If the life ends before, it
+   * Does something now, or as soon as the process is no longer paused or busy. If the incarnation ends before, it
    * never happens. An error ends the process and is a bug.
    */
   run(action: () => void): void {
@@ -168,9 +168,9 @@ export class SimProcess {
       return
     }
     this.#busyUntilUs = Math.max(this.#busyUntilUs, nowUs) + this.#costUs
-    const { life } = this
+    const { incarnation } = this
     this.kernel.scheduler.at(this.#busyUntilUs, () => {
-      if (this.life !== life || !this.#alive) return
+      if (this.incarnation !== incarnation || !this.#alive) return
       if (this.#held !== null) this.#held.push(action)
       else this.#guarded(action)
     })
@@ -183,7 +183,7 @@ export class SimProcess {
     try {
       action()
       this.kernel.ran?.(this)
-      if (outermost && this.#turnUs === 0 && this.#turnEnds.length > 0) this.#endTurns()
+      if (outermost && this.#iterationUs === 0 && this.#iterationEnds.length > 0) this.#endIterations()
     } catch (error) {
       this.bug(error)
     } finally {
@@ -198,33 +198,33 @@ export class SimProcess {
   }
 
   /**
-   * Calls `run` at the end of the turn, after everything that arrives at about this moment. A function that
-   * is passed twice in one turn is called once.
+   * Calls `run` at the end of the iteration, after everything that arrives at about this moment. A function that
+   * is passed twice in one iteration is called once.
    */
-  atTurnEnd(run: () => void): void {
-    if (!this.#alive || this.#turnEnds.includes(run)) return
-    this.#turnEnds.push(run)
-    if (this.#turnEnds.length > 1 || (this.#acting && this.#turnUs === 0)) return
-    const { life } = this
-    this.kernel.scheduler.after(this.#turnUs, () => {
-      if (this.life === life) this.run(this.#endTurn)
+  atIterationEnd(run: () => void): void {
+    if (!this.#alive || this.#iterationEnds.includes(run)) return
+    this.#iterationEnds.push(run)
+    if (this.#iterationEnds.length > 1 || (this.#acting && this.#iterationUs === 0)) return
+    const { incarnation } = this
+    this.kernel.scheduler.after(this.#iterationUs, () => {
+      if (this.incarnation === incarnation) this.run(this.#endIteration)
     })
   }
 
-  readonly #endTurn = (): void => {
-    const { life } = this
-    const ends = this.#turnEnds
-    this.#turnEnds = []
+  readonly #endIteration = (): void => {
+    const { incarnation } = this
+    const ends = this.#iterationEnds
+    this.#iterationEnds = []
     for (const end of ends) {
-      if (this.life !== life || !this.#alive) return
+      if (this.incarnation !== incarnation || !this.#alive) return
       end()
     }
   }
 
-  #endTurns(): void {
-    for (let turns = 0; this.#turnEnds.length > 0; turns++) {
+  #endIterations(): void {
+    for (let turns = 0; this.#iterationEnds.length > 0; turns++) {
       if (turns === TURNS_MAX) throw new Error(`${this.name}: ${turns} turns, and no end to them`)
-      this.#endTurn()
+      this.#endIteration()
       this.kernel.ran?.(this)
     }
   }
@@ -264,12 +264,12 @@ export class SimProcess {
   }
 
   /**
-   * Timers of this life for synchronous code. They end with the life, wait while the process is paused, and
+   * Timers of this incarnation for synchronous code. They end with the incarnation, wait while the process is paused, and
    * run by its own clock.
    */
   readonly timers: Timers = this.#timersThat(false)
 
-  /** Timers of this life for code that works with promises. */
+  /** Timers of this incarnation for code that works with promises. */
   readonly promiseTimers: Timers = this.#timersThat(true)
 
   #timersThat(settles: boolean): Timers {
@@ -294,19 +294,19 @@ interface TimerOptions {
 }
 
 /**
- * A timer of one life of a process, by the process's own clock. A repeated timer plans itself anew after each
+ * A timer of one incarnation of a process, by the process's own clock. A repeated timer plans itself anew after each
  * run, as one object, because nothing in a run happens more often.
  */
 class ProcessTimer implements Timer {
   readonly #process: SimProcess
-  readonly #life: number
+  readonly #incarnation: number
   readonly #options: TimerOptions
   #cancelled = false
   #pending: Timer
 
   constructor(process: SimProcess, options: TimerOptions) {
     this.#process = process
-    this.#life = process.life
+    this.#incarnation = process.incarnation
     this.#options = options
     this.#pending = this.#plan()
   }
@@ -322,7 +322,7 @@ class ProcessTimer implements Timer {
   }
 
   readonly #fire = (): void => {
-    if (this.#process.life === this.#life) this.#process.run(this.#act)
+    if (this.#process.incarnation === this.#incarnation) this.#process.run(this.#act)
   }
 
   readonly #act = (): void => {

@@ -1,6 +1,6 @@
 /**
- * Seeded dice (mulberry32): the same seed throws the same numbers on every machine. `fork` gives each part of
- * a run dice of its own, so that one more throw in one part changes nothing in the others.
+ * Seeded rng (mulberry32): the same seed throws the same numbers on every machine. `fork` gives each part of
+ * a run rng of its own, so that one more throw in one part changes nothing in the others.
  */
 export class Rng {
   readonly #seed: number
@@ -11,7 +11,7 @@ export class Rng {
     this.#state = this.#seed
   }
 
-  /** Makes dice that depend on this seed and the name only, not on earlier throws. */
+  /** Makes rng that depend on this seed and the name only, not on earlier throws. */
   fork(name: string): Rng {
     let hash = this.#seed ^ 0x811c9dc5
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)

@@ -4,10 +4,10 @@ import type { SimProcess } from './process.ts'
 
 /**
  * Events of a node's transport. They are `TransportEvents` of protocol/transport.ts, with any value as a
- * body.
+ * payload.
  */
 interface MessageEvents {
-  onBody(from: string, body: unknown): void
+  onPayload(from: string, payload: unknown): void
   onDown(peer: string, reason: string): void
 }
 
@@ -57,9 +57,9 @@ export class HarshSwitch implements HarshModel {
 export class SimTransport {
   readonly #network: Network
   readonly #process: SimProcess
-  readonly #door: string
+  readonly #listener: string
   /**
-   * A client has another name in each life, as in production, so that answers to an earlier life do not reach
+   * A client has another name in each incarnation, as in production, so that answers to an earlier incarnation do not reach
    * the next one.
    */
   readonly #self: string
@@ -71,30 +71,30 @@ export class SimTransport {
   constructor(options: {
     network: Network
     process: SimProcess
-    /** Name of the door that all nodes of this kind have, `peer` for example. */
-    door: string
+    /** Name of the listener that all nodes of this kind have, `peer` for example. */
+    listener: string
     /** True for servers, false for clients. */
     listens: boolean
     events: MessageEvents
     harsh?: HarshModel | null
-    /** The name that peers see. Default: that of the process, for a client with the number of its life. */
+    /** The name that peers see. Default: that of the process, for a client with the number of its incarnation. */
     self?: string
   }) {
     this.#network = options.network
     this.#process = options.process
-    this.#door = options.door
+    this.#listener = options.listener
     this.#events = options.events
     this.#harsh = options.harsh ?? null
-    const { name, life } = options.process
-    this.#self = options.self ?? (options.listens ? name : `${name}.${life}`)
+    const { name, incarnation } = options.process
+    this.#self = options.self ?? (options.listens ? name : `${name}.${incarnation}`)
     if (options.listens) this.#listen()
   }
 
   #listen(): void {
-    this.#network.listen(this.#process, this.#door, (link, from) => {
+    this.#network.listen(this.#process, this.#listener, (link, from) => {
       this.#accepted.set(from, link)
       return {
-        onReceive: (body) => this.#events.onBody(from, body),
+        onReceive: (payload) => this.#events.onPayload(from, payload),
         onDown: (reason) => {
           if (this.#accepted.get(from) === link) this.#accepted.delete(from)
           this.#events.onDown(from, reason)
@@ -104,10 +104,10 @@ export class SimTransport {
   }
 
   /** `toClient`: sends over the link that the peer has dialled, and drops the message where there is none. */
-  send(to: string, body: unknown, toClient = false): void {
-    if (toClient) this.#accepted.get(to)?.send(body)
-    else if (this.#harsh === null) this.#linkTo(to).send(body)
-    else this.#sendHarshly(this.#harsh, to, body)
+  send(to: string, payload: unknown, toClient = false): void {
+    if (toClient) this.#accepted.get(to)?.send(payload)
+    else if (this.#harsh === null) this.#linkTo(to).send(payload)
+    else this.#sendHarshly(this.#harsh, to, payload)
   }
 
   /** Closes the link that was dialled to this peer. No event follows. */
@@ -120,17 +120,17 @@ export class SimTransport {
     for (const peer of this.#dialled.keys()) this.hangUp(peer)
   }
 
-  #sendHarshly(harsh: HarshModel, to: string, body: unknown): void {
+  #sendHarshly(harsh: HarshModel, to: string, payload: unknown): void {
     const { rng } = this.#process
     if (rng.chance(harsh.lose)) return
     const late = rng.chance(harsh.late)
-    if (!late) this.#linkTo(to).send(body)
+    if (!late) this.#linkTo(to).send(payload)
     if (!late && !rng.chance(harsh.duplicate)) return
     // The message takes another way, as if an earlier connection still carried it.
     const { scheduler } = this.#process.kernel
     const { era } = harsh
     scheduler.after(rng.fraction() * harsh.lateUs, () => {
-      if (harsh.era === era && !this.#network.isCut(this.#process.name, to)) this.#newLinkTo(to).send(body)
+      if (harsh.era === era && !this.#network.isCut(this.#process.name, to)) this.#newLinkTo(to).send(payload)
     })
   }
 
@@ -145,14 +145,14 @@ export class SimTransport {
 
   #newLinkTo(to: string): Link {
     const events: LinkEvents = {
-      onReceive: (body) => this.#events.onBody(to, body),
+      onReceive: (payload) => this.#events.onPayload(to, payload),
       onDown: (reason) => {
         if (this.#dialled.get(to) !== link) return
         this.#dialled.delete(to)
         this.#events.onDown(to, reason)
       },
     }
-    const link: Link = this.#network.dial(this.#process, to, this.#door, events, this.#self)
+    const link: Link = this.#network.dial(this.#process, to, this.#listener, events, this.#self)
     return link
   }
 }

@@ -10,8 +10,8 @@ export interface WorldOptions {
   readonly trace?: Trace
   /** Default: `LAN`. */
   readonly network?: NetworkModel
-  /** See `Kernel.turnUs`. */
-  readonly turnUs?: number
+  /** See `Kernel.iterationUs`. */
+  readonly iterationUs?: number
 }
 
 /**
@@ -33,14 +33,14 @@ export class World {
   readonly processes = new Map<string, SimProcess>()
   readonly #kernel: Kernel
 
-  constructor({ rng, trace = new Trace(), network = LAN, turnUs }: WorldOptions) {
+  constructor({ rng, trace = new Trace(), network = LAN, iterationUs }: WorldOptions) {
     this.rng = rng
     this.trace = trace
     this.network = new Network(this.scheduler, rng.fork('network'), network)
     this.#kernel = {
       scheduler: this.scheduler,
       trace,
-      ...(turnUs === undefined ? {} : { turnUs }),
+      ...(iterationUs === undefined ? {} : { iterationUs }),
       onBug: (process, error) => this.onBug(process, error),
       ran: (process) => this.onRan(process),
     }

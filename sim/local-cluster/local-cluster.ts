@@ -51,7 +51,7 @@ export interface LocalClusterOptions {
    */
   readonly sessionTimeoutMs?: number
   readonly logLevel?: string
-  /** Whether servers have a Redis door, and whether it answers for others. Default: none. */
+  /** Whether servers have a Redis listener, and whether it answers for others. Default: none. */
   readonly redis?: 'cluster' | 'proxy'
   /** Options that every process gets as `CATENARY_...` variables. Default: none. */
   readonly env?: Readonly<Record<string, string>>

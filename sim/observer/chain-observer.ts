@@ -6,12 +6,12 @@ import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, type Position, samePosition } from '../../protocol/ids.ts'
 import { rangesWithout } from '../../protocol/slots.ts'
 import { checkSurvives } from '../rules/committed-entries.ts'
-import { checkSuccession, describe, sameLife } from '../rules/configurations.ts'
+import { checkSuccession, describe, sameIncarnation } from '../rules/configurations.ts'
 import { checkLinks } from '../rules/neighbours.ts'
 import { must } from '../rules/violation.ts'
 import { CommittedLog } from './committed-log.ts'
 import { isUnchanged, newSeen, remember, type Seen } from './seen-replica.ts'
-import type { ClusterSight, ObserverOptions, ServerSight } from './sight.ts'
+import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** One chain: its history, its configurations, and its replicas as they were seen last. */
 interface Chain {
@@ -34,15 +34,15 @@ interface Chain {
 export class ChainObserver {
   /** Is told each entry when the first replica calls it committed. */
   onCommitted: (chain: string, entry: Entry) => void = () => {}
-  readonly #sight: ClusterSight
+  readonly #view: ClusterView
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #chains = new Map<string, Chain>()
   /** Servers whose disk was emptied, until they serve again. */
   readonly #wiped = new Set<string>()
 
-  constructor(sight: ClusterSight, options: ObserverOptions = {}) {
-    this.#sight = sight
+  constructor(view: ClusterView, options: ObserverOptions = {}) {
+    this.#view = view
     this.#sync = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
   }
@@ -78,22 +78,22 @@ export class ChainObserver {
   }
 
   /**
-   * The coordinators have declared a life over. A configuration may drop it from now on, so its lease must
+   * The coordinators have declared an incarnation over. A configuration may drop it from now on, so its lease must
    * have run out (ARCHITECTURE §5). This check is stronger than one that waits for a stale read, which needs
    * a write and a reader at the wrong moment.
    */
   onServerExpired({ server, incarnation }: ServerRegistration): void {
     if (!this.#leasesHold) return
-    const sight = this.#sight.servers.find(({ name }) => name === server)
-    for (const replica of sight?.replicas?.values() ?? []) {
-      const over = replica.incarnation !== incarnation || replica.leaseUntil <= (sight?.nowMs() ?? 0)
+    const view = this.#view.servers.find(({ name }) => name === server)
+    for (const replica of view?.replicas?.values() ?? []) {
+      const over = replica.incarnation !== incarnation || replica.leaseUntil <= (view?.nowMs() ?? 0)
       must(
         'ReadUnderLease',
         over,
         server,
         () =>
-          `the session of life ${incarnation} has expired, its lease on ${replica.chain} lives for another ` +
-          `${Math.round(replica.leaseUntil - (sight?.nowMs() ?? 0))} ms`,
+          `the session of incarnation ${incarnation} has expired, its lease on ${replica.chain} lives for another ` +
+          `${Math.round(replica.leaseUntil - (view?.nowMs() ?? 0))} ms`,
       )
     }
   }
@@ -140,11 +140,11 @@ export class ChainObserver {
   // Checks.
 
   /** Called after a step, or a turn, of this server. */
-  look(server: ServerSight): void {
+  look(server: ServerView): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
 
-  #lookAt(server: ServerSight, replica: Replica): void {
+  #lookAt(server: ServerView, replica: Replica): void {
     const chain = this.#chain(replica.chain)
     let seen = chain.seen.get(server.name)
     if (seen?.replica === replica && isUnchanged(seen, replica)) return
@@ -190,9 +190,9 @@ export class ChainObserver {
    */
   #checkBegins(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
-    // A life that the newest configuration has dropped may hear late that it was handed off to. It has no
+    // An incarnation that the newest configuration has dropped may hear late that it was handed off to. It has no
     // lease, and commits nothing that the others lack.
-    if (chain.newest !== null && sameLife(chain.newest, { server: self, incarnation }) === null) return
+    if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
       // Loss is allowed here, by an operator's order or by a power cut without `sync`.
@@ -270,7 +270,7 @@ export class ChainObserver {
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
     const now = isTail(replica) && replica.serving ? replica.config : null
-    // Within one turn the replica may have committed as the tail, and then adopted an epoch in which it is no
+    // Within one iteration the replica may have committed as the tail, and then adopted an epoch in which it is no
     // longer the tail.
     const before = seen.serving && wasTail(seen, self) ? seen.config : null
     const config = now ?? before
@@ -289,7 +289,7 @@ export class ChainObserver {
     const members = config.members.filter(
       (member) =>
         (member.serving || member.server === self) &&
-        (!unsure || (before !== null && sameLife(before, member) !== null)),
+        (!unsure || (before !== null && sameIncarnation(before, member) !== null)),
     )
     if (this.#sync && !chain.isRemoved)
       checkSurvives(newest, self, { members }, (member) =>
@@ -310,10 +310,10 @@ export class ChainObserver {
         ? !replica.serving && (replica.config?.epoch ?? 0) > epoch
         : chain.newest !== null && chain.newest.epoch > epoch
     if (movedOn) return true
-    const sight = this.#sight.servers.find(({ name }) => name === server)
-    return sight?.durablyHolds === undefined
+    const view = this.#view.servers.find(({ name }) => name === server)
+    return view?.durablyHolds === undefined
       ? durableOf(replica) >= entry.seq && holds(replica, entry)
-      : sight.durablyHolds(replica.chain, entry) !== null
+      : view.durablyHolds(replica.chain, entry) !== null
   }
 
   /**
@@ -336,7 +336,7 @@ export class ChainObserver {
   }
 
   /**
-   * ReadUnderLease: a life that the newest committed configuration has dropped answers no strong read by
+   * ReadUnderLease: an incarnation that the newest committed configuration has dropped answers no strong read by
    * itself.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
@@ -348,10 +348,10 @@ export class ChainObserver {
     if (!this.#leasesHold || chain.newest === null) return
     must(
       'ReadUnderLease',
-      sameLife(chain.newest, { server: self, incarnation }) !== null,
+      sameIncarnation(chain.newest, { server: self, incarnation }) !== null,
       self,
       () =>
-        `life ${incarnation} answers strong reads under its lease; the newest is ${describe(chain.newest)}`,
+        `incarnation ${incarnation} answers strong reads under its lease; the newest is ${describe(chain.newest)}`,
     )
   }
 
@@ -366,16 +366,16 @@ export class ChainObserver {
     const { self, incarnation } = replica
     must(
       'ReadUnderLease',
-      sameLife(newest, { server: self, incarnation }) !== null,
+      sameIncarnation(newest, { server: self, incarnation }) !== null,
       self,
-      () => `life ${incarnation} answers a version query; the newest is ${describe(newest)}`,
+      () => `incarnation ${incarnation} answers a version query; the newest is ${describe(newest)}`,
     )
   }
 
   /** Checks every log and every clean store as a whole, which is slow. */
   check(): void {
     for (const chain of this.#chains.values()) {
-      for (const { replicas, name } of this.#sight.servers) {
+      for (const { replicas, name } of this.#view.servers) {
         const replica = [...(replicas?.values() ?? [])].find((one) => one.chain === chain.log.chain)
         if (replica !== undefined) this.#checkWhole(chain, replica, name)
       }

@@ -4,8 +4,8 @@ import { ChainObserver } from './chain-observer.ts'
 import { RaftObserver } from './raft-observer.ts'
 import { ReplicaObserver } from './replica-observer.ts'
 import { SessionObserver } from './session-observer.ts'
-import type { ClusterSight, ObserverOptions, ServerSight } from './sight.ts'
 import { type TreeListener, TreeObserver } from './tree-observer.ts'
+import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /**
  * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
@@ -13,12 +13,12 @@ import { type TreeListener, TreeObserver } from './tree-observer.ts'
  * the end. Both throw a `Violation`.
  *
  * @example
- * const observer = new Observer(sight)
+ * const observer = new Observer(view)
  * while (scheduler.step()) observer.lookAll()
  * observer.check()
  */
 export class Observer {
-  readonly #sight: ClusterSight
+  readonly #view: ClusterView
   raft: RaftObserver
   tree: TreeObserver
   readonly chains: ChainObserver
@@ -26,16 +26,16 @@ export class Observer {
   /** The function that looks at a process, by the name of the process. */
   readonly #looks = new Map<string, () => void>()
 
-  constructor(sight: ClusterSight, options: ObserverOptions = {}) {
-    this.#sight = sight
-    this.chains = new ChainObserver(sight, options)
+  constructor(view: ClusterView, options: ObserverOptions = {}) {
+    this.#view = view
+    this.chains = new ChainObserver(view, options)
     const known = {
       committed: (chain: string) => this.chains.committed(chain).last,
       config: (chain: string) => this.tree.config(chain),
     }
-    this.replicas = new ReplicaObserver(sight, known, options)
-    this.tree = new TreeObserver(sight, this.#treeListener)
-    this.raft = new RaftObserver(sight, (entry, who) => this.tree.commit(entry, who))
+    this.replicas = new ReplicaObserver(view, known, options)
+    this.tree = new TreeObserver(view, this.#treeListener)
+    this.raft = new RaftObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
 
   readonly #treeListener: TreeListener = {
@@ -67,9 +67,9 @@ export class Observer {
   }
 
   #lookAt(name: string): () => void {
-    const server = this.#sight.servers.find((one) => one.name === name)
+    const server = this.#view.servers.find((one) => one.name === name)
     if (server !== undefined) return () => this.lookAtServer(server)
-    const coordinator = this.#sight.coordinators.find((one) => one.name === name)
+    const coordinator = this.#view.coordinators.find((one) => one.name === name)
     if (coordinator === undefined) return () => {}
     return () => {
       this.raft.look(coordinator)
@@ -79,19 +79,19 @@ export class Observer {
 
   /**
    * Looks at all processes. That costs almost nothing where nothing has changed, so it may follow each event
-   * of the scheduler. If it came later, a read that was answered under a lease could be judged by a
+   * of the scheduler. If it came later, a read that was answered under a lease could be checked by a
    * configuration that did not exist yet.
    */
   lookAll(): void {
-    for (const coordinator of this.#sight.coordinators) {
+    for (const coordinator of this.#view.coordinators) {
       this.raft.look(coordinator)
       this.tree.look(coordinator)
     }
-    for (const server of this.#sight.servers) this.lookAtServer(server)
+    for (const server of this.#view.servers) this.lookAtServer(server)
   }
 
-  /** Looks at one server. This is also called between two messages that one turn handles. */
-  lookAtServer(server: ServerSight): void {
+  /** Looks at one server. This is also called between two messages that one iteration handles. */
+  lookAtServer(server: ServerView): void {
     this.chains.look(server)
     this.replicas.look(server)
   }
@@ -105,7 +105,7 @@ export class Observer {
   }
 
   /**
-   * Makes the observer of one ZooKeeper client in one life. Wrap the platform of the client with its
+   * Makes the observer of one ZooKeeper client in one incarnation. Wrap the platform of the client with its
    * `watching`.
    */
   session(name: string): SessionObserver {
@@ -137,7 +137,7 @@ export class Observer {
     const { onServerRenewed, onServerExpired, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
     let replays = true
-    this.tree = new TreeObserver(this.#sight, {
+    this.tree = new TreeObserver(this.#view, {
       onServerExpired: (registration) => {
         if (!replays) onServerExpired(registration)
       },
@@ -156,7 +156,7 @@ export class Observer {
     })
     for (const entry of entries) this.tree.commit(entry, 'an old copy')
     replays = false
-    this.raft = new RaftObserver(this.#sight, (entry, who) => this.tree.commit(entry, who), entries)
+    this.raft = new RaftObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
   }
 
   /**

@@ -12,7 +12,7 @@ import {
   isSameEntry,
 } from '../rules/raft.ts'
 import { must } from '../rules/violation.ts'
-import type { ClusterSight, CoordinatorSight } from './sight.ts'
+import type { ClusterView, CoordinatorView } from './view.ts'
 
 /** The state of one member when the observer looked at it last. */
 interface Seen {
@@ -34,7 +34,7 @@ interface Seen {
  * its steps, and only at what is new there.
  */
 export class RaftObserver {
-  readonly #sight: ClusterSight
+  readonly #view: ClusterView
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
   /** The first entry that was seen in any log, by its index and term. */
@@ -47,13 +47,13 @@ export class RaftObserver {
 
   /** `onCommitted` is called once for each entry, in order, when the first member calls it committed. */
   constructor(
-    sight: ClusterSight,
+    view: ClusterView,
     onCommitted: (entry: LogEntry, who: string) => void = () => {},
     /** Entries that were committed before this observer began. */
     committed: readonly LogEntry[] = [],
   ) {
     this.#committed = committed.map((entry) => ({ entry, inTerm: entry.term }))
-    this.#sight = sight
+    this.#view = view
     this.#onCommitted = onCommitted
   }
 
@@ -68,7 +68,7 @@ export class RaftObserver {
   }
 
   /** Called after a step of this member. */
-  look(member: CoordinatorSight): void {
+  look(member: CoordinatorView): void {
     const { raft, name } = member
     if (raft === null) return
     const seen = this.#seenOf(name, raft)
@@ -107,7 +107,7 @@ export class RaftObserver {
   }
 
   /**
-   * Within one life a term never goes back, and the vote in a term never changes. Across lives, a vote that
+   * Within one incarnation a term never goes back, and the vote in a term never changes. Across lives, a vote that
    * was never sent may be lost.
    */
   #checkPromises(name: string, seen: Seen, raft: Raft): void {
@@ -204,7 +204,7 @@ export class RaftObserver {
     )
     checkMajority(name, entry, raft.voters, (voter) => this.#isDurableAt(voter, entry))
     const committed = { entry, inTerm: raft.term }
-    for (const { name: other, raft: leader } of this.#sight.coordinators)
+    for (const { name: other, raft: leader } of this.#view.coordinators)
       if (leader?.role.type === 'leader')
         checkComplete(other, leader.term, [committed], () => holds(leader, entry))
     this.#committed.push(committed)
@@ -215,14 +215,14 @@ export class RaftObserver {
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
     if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
-    const sight = this.#sight.coordinators.find((one) => one.name === voter)
-    const member = sight?.raft ?? this.#seen.get(voter)?.raft
+    const view = this.#view.coordinators.find((one) => one.name === voter)
+    const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
   }
 
   /** Checks every log as a whole, which is slow. */
   check(): void {
-    for (const { name, raft } of this.#sight.coordinators) {
+    for (const { name, raft } of this.#view.coordinators) {
       if (raft === null) continue
       for (let index = raft.log.base.lastIndex + 1; index <= raft.log.last; index++) {
         const term = raft.log.termAt(asLogIndex(index))

@@ -3,14 +3,14 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
-import { describe, sameLife } from '../rules/configurations.ts'
+import { describe, sameIncarnation } from '../rules/configurations.ts'
 import { must, RuleViolation } from '../rules/violation.ts'
-import type { ClusterSight, ObserverOptions, ServerSight } from './sight.ts'
+import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** Leases allow the rates of two clocks to differ by this share. */
 const DRIFT_BOUND = 0.1
 
-/** The state of one life of a replica when the observer looked at it last. */
+/** The state of one incarnation of a replica when the observer looked at it last. */
 interface Seen {
   last: number
   walDurable: number
@@ -18,7 +18,7 @@ interface Seen {
   serving: boolean
   leaseUntil: number
   downstream: Replica['downstream']
-  /** The configuration and the life for which it was last found right that the replica serves. */
+  /** The configuration and the incarnation for which it was last found right that the replica serves. */
   servesBy: ChainConfig | null
   servesAs: number
   /** The least that the replica held when it answered the handshake of that link. */
@@ -38,20 +38,20 @@ interface Known {
  * it. That would need a write, a reader and a second fault at the right moment.
  */
 export class ReplicaObserver {
-  readonly #sight: ClusterSight
+  readonly #view: ClusterView
   readonly #known: Known
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, Seen>()
-  /** The newest life of each server that the coordinators have declared over. */
+  /** The newest incarnation of each server that the coordinators have declared over. */
   readonly #expired = new Map<string, Incarnation>()
   /** The time of each server's newest renewal, on its own clock, and its session timeout. */
   readonly #renewed = new Map<string, { readonly atMs: number; readonly sessionTimeoutMs: number }>()
   /** Chains that an operator has ordered to be seeded anew. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
-  constructor(sight: ClusterSight, known: Known, options: ObserverOptions = {}) {
-    this.#sight = sight
+  constructor(view: ClusterView, known: Known, options: ObserverOptions = {}) {
+    this.#view = view
     this.#known = known
     this.#sync = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
@@ -66,14 +66,14 @@ export class ReplicaObserver {
   }
 
   onServerRenewed(server: string, sessionTimeoutMs: number): void {
-    const sight = this.#sight.servers.find(({ name }) => name === server)
-    if (sight !== undefined) this.#renewed.set(server, { atMs: sight.nowMs(), sessionTimeoutMs })
+    const view = this.#view.servers.find(({ name }) => name === server)
+    if (view !== undefined) this.#renewed.set(server, { atMs: view.nowMs(), sessionTimeoutMs })
   }
 
   /** ReadUnderLease: nothing rests on a session when the registration leaves it for another one. */
   onServerMoved(server: string): void {
-    const sight = this.#sight.servers.find(({ name }) => name === server)
-    for (const { chain, config, leaseUntil, delegations } of sight?.replicas?.values() ?? [])
+    const view = this.#view.servers.find(({ name }) => name === server)
+    for (const { chain, config, leaseUntil, delegations } of view?.replicas?.values() ?? [])
       must(
         'ReadUnderLease',
         // The server has dropped the replica of a removed chain, and no longer tells it about leases.
@@ -93,24 +93,24 @@ export class ReplicaObserver {
     if (before === null || !this.#leasesHold || this.#overridden.has(config.chain)) return
     if (config.removed) return // its members have no slots whose keys they could show
     for (const member of before.members) {
-      if (sameLife(config, member) !== null) continue
-      const sight = this.#sight.servers.find(({ name }) => name === member.server)
-      const replica = replicaOf(sight, config.chain)
-      if (sight === undefined || replica?.incarnation !== member.incarnation || !replica.serving) continue
+      if (sameIncarnation(config, member) !== null) continue
+      const view = this.#view.servers.find(({ name }) => name === member.server)
+      const replica = replicaOf(view, config.chain)
+      if (view === undefined || replica?.incarnation !== member.incarnation || !replica.serving) continue
       must(
         'ReadUnderLease',
-        replica.leaseUntil <= sight.nowMs() || selfMember(replica)?.leaving !== false,
+        replica.leaseUntil <= view.nowMs() || selfMember(replica)?.leaving !== false,
         member.server,
         () => `still answers reads of ${config.chain}, and is dropped: ${describe(config)}`,
       )
     }
   }
 
-  look(server: ServerSight): void {
+  look(server: ServerView): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
 
-  #lookAt(server: ServerSight, replica: Replica): void {
+  #lookAt(server: ServerView, replica: Replica): void {
     let seen = this.#seen.get(replica)
     if (seen === undefined) {
       seen = newSeen(replica)
@@ -138,9 +138,9 @@ export class ReplicaObserver {
   /**
    * ReadUnderLease: a lease counts from the moment when its renewal was sent, which is before it was
    * committed. So it ends before the session can (ARCHITECTURE §5). A renewal that arrives late does not
-   * revive a life that is over.
+   * revive an incarnation that is over.
    */
-  #checkLease(server: ServerSight, seen: Seen, replica: Replica): void {
+  #checkLease(server: ServerView, seen: Seen, replica: Replica): void {
     seen.leaseUntil = replica.leaseUntil
     if (!this.#leasesHold || !replica.alive) return
     const renewed = this.#renewed.get(server.name)
@@ -160,13 +160,13 @@ export class ReplicaObserver {
       replica.leaseUntil <= server.nowMs(),
       server.name,
       () =>
-        `the session of life ${replica.incarnation} has expired; it gets a lease on ${replica.chain} for ` +
+        `the session of incarnation ${replica.incarnation} has expired; it gets a lease on ${replica.chain} for ` +
         `${Math.round(replica.leaseUntil - server.nowMs())} ms`,
     )
   }
 
   /** AckAfterDurable: the disk would bring back everything that a replica calls durable. */
-  #checkDurable(server: ServerSight, seen: Seen, replica: Replica): void {
+  #checkDurable(server: ServerView, seen: Seen, replica: Replica): void {
     const grows = replica.walDurable > seen.walDurable || seen.incoming !== null
     seen.walDurable = replica.walDurable
     seen.incoming = replica.incoming
@@ -190,8 +190,8 @@ export class ReplicaObserver {
     seen.serving = replica.serving
     const { upstream, self } = replica
     if (!replica.serving || upstream === null || !upstream.linked || upstream.target === null) return
-    const sight = this.#sight.servers.find(({ name }) => name === upstream.server)
-    const source = replicaOf(sight, replica.chain)
+    const view = this.#view.servers.find(({ name }) => name === upstream.server)
+    const source = replicaOf(view, replica.chain)
     const down = source?.downstream ?? null
     if (!source?.serving || source.incarnation !== upstream.incarnation || down?.server !== self) return
     if (down.incarnation !== replica.incarnation || down.attempt !== upstream.attempt) return
@@ -214,7 +214,7 @@ export class ReplicaObserver {
     const committed = this.#known.committed(chain)
     if (chainDurableOf(replica) >= committed || this.#overridden.has(chain)) return
     const newest = this.#known.config(chain)
-    if (newest === null || sameLife(newest, { server: self, incarnation }) === null) return
+    if (newest === null || sameIncarnation(newest, { server: self, incarnation }) === null) return
     must(
       'CleanMeansCommitted',
       !this.#sync,
@@ -230,7 +230,7 @@ export class ReplicaObserver {
    * (ARCHITECTURE §5).
    */
   versionAnswered(replica: Replica, epoch: number): void {
-    // The replica may have adopted another epoch in the same turn. Then the answer still belongs to the old
+    // The replica may have adopted another epoch in the same iteration. Then the answer still belongs to the old
     // one.
     if (!this.#leasesHold || replica.config?.epoch !== epoch || !replica.alive) return
     must(
@@ -281,18 +281,19 @@ const newSeen = (replica: Replica): Seen => ({
   heldAtLink: 0,
 })
 
-function replicaOf(sight: ServerSight | undefined, chain: string): Replica | null {
-  for (const replica of sight?.replicas?.values() ?? []) if (replica.chain === chain) return replica
+function replicaOf(view: ServerView | undefined, chain: string): Replica | null {
+  for (const replica of view?.replicas?.values() ?? []) if (replica.chain === chain) return replica
   return null
 }
 
-/** A serving replica is named, with this very life, by its configuration, and its session is not over. */
+/** A serving replica is named, with this very incarnation, by its configuration, and its session is not over. */
 function checkServes({ chain, self, incarnation, alive, config }: Replica): void {
   must(
     'HandoffBeforeServing',
-    alive && config !== null && sameLife(config, { server: self, incarnation }) !== null,
+    alive && config !== null && sameIncarnation(config, { server: self, incarnation }) !== null,
     self,
-    () => `life ${incarnation} serves ${chain} ${alive ? 'by' : 'after its session, by'} ${describe(config)}`,
+    () =>
+      `incarnation ${incarnation} serves ${chain} ${alive ? 'by' : 'after its session, by'} ${describe(config)}`,
   )
 }
 

@@ -69,7 +69,7 @@ export function remember(seen: Seen, replica: Replica): void {
   seen.linked = replica.upstream?.linked ?? false
 }
 
-/** The entries above the commit point that a life begins with. */
+/** The entries above the commit point that an incarnation begins with. */
 function dirtyOf({ log }: Replica): Map<number, Entry> {
   const dirty = new Map<number, Entry>()
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {

@@ -294,9 +294,9 @@ class ObservedConnection {
       if (timeoutMs > 0) this.#observer.opened(sessionId)
       return
     }
-    const { header, body } = readReply(packet)
+    const { header, body: payload } = readReply(packet)
     if (header.xid === -1) {
-      this.#observer.event(decodeNotification(body))
+      this.#observer.event(decodeNotification(payload))
       return
     }
     if (header.xid === XIDS.setWatches) this.#observer.stillAbsent(this.#absent.shift() ?? [], header.zxid)
@@ -310,7 +310,7 @@ class ObservedConnection {
       header.err === 0 &&
       (request.type === 'getData' || request.type === 'exists' || request.type === 'setData')
     ) {
-      const { mzxid } = decodeResponse(request.type, body).stat
+      const { mzxid } = decodeResponse(request.type, payload).stat
       stat = { path: request.path ?? '', mzxid }
     }
     this.#observer.reply(next, { zxid: header.zxid, err: header.err, stat })

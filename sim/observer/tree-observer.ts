@@ -12,7 +12,7 @@ import type { ChainId } from '../../protocol/ids.ts'
 import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import { clusterOptionsFromJson, PATHS, registrationFromJson } from '../../runtime/cluster-znodes.ts'
 import { must } from '../rules/violation.ts'
-import type { ClusterSight, CoordinatorSight } from './sight.ts'
+import type { ClusterView, CoordinatorView } from './view.ts'
 
 const CHAINS = `${PATHS.chains}/`
 const SERVERS = `${PATHS.servers}/`
@@ -38,7 +38,7 @@ export type WatchKind = 'data' | 'child'
  * what was true at each zxid, whichever members are up, and the trees of members must be equal to it.
  */
 export class TreeObserver {
-  readonly #sight: ClusterSight
+  readonly #view: ClusterView
   readonly #listener: TreeListener
   readonly #machine = new StateMachine()
   readonly #configs = new Map<string, ChainConfig>()
@@ -51,8 +51,8 @@ export class TreeObserver {
    */
   readonly #owners = new Map<bigint, { owner: Owner; order: number; readonly newest: Map<number, number> }>()
 
-  constructor(sight: ClusterSight, listener: TreeListener) {
-    this.#sight = sight
+  constructor(view: ClusterView, listener: TreeListener) {
+    this.#view = view
     this.#listener = listener
   }
 
@@ -188,7 +188,7 @@ export class TreeObserver {
   }
 
   /** Called after a step of this member: it has applied nothing that is not committed. */
-  look({ name, tree }: CoordinatorSight): void {
+  look({ name, tree }: CoordinatorView): void {
     if (tree === null) return
     must(
       'StateMachineSafety',
@@ -202,7 +202,7 @@ export class TreeObserver {
   check(): void {
     checkOwners(this.tree, 'the committed log')
     let mine: string | null = null
-    for (const { name, tree } of this.#sight.coordinators) {
+    for (const { name, tree } of this.#view.coordinators) {
       if (tree === null) continue
       checkOwners(tree, name)
       if (tree.zxid !== this.tree.zxid) continue

@@ -1,5 +1,5 @@
 import type { FurtherClient } from '../client/further-client.ts'
-import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { RedisConnection } from './connection.ts'
 import type { RedisContext } from './context.ts'
@@ -21,7 +21,7 @@ export abstract class RedisClient implements FurtherClient {
   protected readonly rng: Rng
   readonly #site: SimSite
   readonly #patienceMs: number
-  #life: SimLife
+  #incarnation: SimIncarnation
   #connections = new Map<string, RedisConnection>()
   #wake: (() => void) | null = null
 
@@ -33,7 +33,7 @@ export abstract class RedisClient implements FurtherClient {
     this.context = context
     this.rng = process.rng.fork('work')
     this.#site = { process, network: cluster.network }
-    this.#life = new SimLife(this.#site)
+    this.#incarnation = new SimIncarnation(this.#site)
     this.#patienceMs = this.rng.scale(...PATIENCE_MS)
     context.reconfigurationListeners.push(() => this.#hurry())
   }
@@ -46,10 +46,10 @@ export abstract class RedisClient implements FurtherClient {
 
   start(): void {
     this.#site.process.start(() => {
-      this.#life = new SimLife(this.#site)
+      this.#incarnation = new SimIncarnation(this.#site)
       this.#connections = new Map()
       this.#wake = null
-      this.#work().catch(this.#life.onBug)
+      this.#work().catch(this.#incarnation.onBug)
     })
   }
 
@@ -62,7 +62,7 @@ export abstract class RedisClient implements FurtherClient {
   }
 
   protected after(ms: number, run: () => void): void {
-    this.#life.timers.after(ms, run)
+    this.#incarnation.timers.after(ms, run)
   }
 
   protected sleep(ms: number): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Timer } from '../../protocol/timers.ts'
-import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 import type { Link } from '../kernel/connection.ts'
 import { encodeRequest, type Reply, readReply, type Words } from './resp.ts'
 
@@ -23,7 +23,7 @@ export class RedisConnection {
   /** Receives what the server says by itself. */
   onPush: (message: readonly Reply[]) => void = () => {}
   readonly #site: SimSite
-  readonly #life: SimLife
+  readonly #incarnation: SimIncarnation
   readonly #options: ConnectionOptions
   readonly #link: Link
   readonly #waiting: ((reply: Reply | null) => void)[] = []
@@ -36,10 +36,10 @@ export class RedisConnection {
     this.address = options.address
     this.server = server
     this.#site = site
-    this.#life = new SimLife(site)
+    this.#incarnation = new SimIncarnation(site)
     this.#options = options
     this.#link = site.network.dial(site.process, server, port, {
-      onReceive: (body) => this.#onText(String(body)),
+      onReceive: (payload) => this.#onText(String(payload)),
       onDown: () => this.close(),
     })
   }
@@ -52,7 +52,7 @@ export class RedisConnection {
     if (!this.isOpen) return onReply(null)
     this.#site.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
     this.#options.onSent(words)
-    if (this.#output === '') this.#life.timers.after(0, () => this.#flush())
+    if (this.#output === '') this.#incarnation.timers.after(0, () => this.#flush())
     this.#output += encodeRequest(words)
     if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
   }
@@ -83,7 +83,7 @@ export class RedisConnection {
     const ms = this.#waiting.length === 0 ? null : this.#options.patienceMs()
     this.#timeout?.cancel()
     if (ms === null) return
-    this.#timeout = this.#life.timers.after(ms, () => {
+    this.#timeout = this.#incarnation.timers.after(ms, () => {
       if (this.#options.patienceMs() !== null) this.close()
     })
   }

@@ -4,16 +4,16 @@ import { MEMBER } from '../../protocol/access.ts'
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
-import { Door } from '../../redis/door.ts'
+import { Listener } from '../../redis/listener.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { proceduresOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { ProxyStore } from '../../redis/proxy-store.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { ServerExtension } from '../server/extension.ts'
-import { STORE_DOOR } from '../server/sim-data-server.ts'
+import { STORE_LISTENER } from '../server/sim-data-server.ts'
 import { simRedisPorts } from './ports.ts'
 import { SimSocket } from './socket.ts'
 
@@ -21,7 +21,7 @@ export const PORT = 6379
 export const REPLICA_PORT = 16_379
 const PROXY = 'proxy-'
 
-/** Makes the Redis parts of one life of a server. */
+/** Makes the Redis parts of one incarnation of a server. */
 export function redisExtension(site: SimSite, proxies: boolean): ServerExtension {
   site.process.usesPromises = true
   const programs = new ProgramHost(simRedisPorts(site))
@@ -42,22 +42,22 @@ function listen(site: SimSite, server: DataServer, programs: ProgramHost, proxie
   const { ports } = programs
   const local = new LocalStore(server)
   const dial = (self: string, events: TransportEvents) => proxyTransport(site, PROXY + self, events)
-  const door = new Door({
+  const listener = new Listener({
     store: proxies ? new ProxyStore({ local, ports, address: null, dial }) : local,
     programs,
     host: process.name,
     proxies,
     version: 'simulated',
     onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
-    onBug: new SimLife(site).onBug,
+    onBug: new SimIncarnation(site).onBug,
   })
-  door.port = PORT
+  listener.port = PORT
   for (const port of [PORT, REPLICA_PORT])
     network.listen(process, `${port}`, (link) => {
       const socket = new SimSocket(link, ports.nextIteration)
       return {
-        onOpen: () => door.accept(socket, port === REPLICA_PORT),
-        onReceive: (body) => socket.onReceive(body),
+        onOpen: () => listener.accept(socket, port === REPLICA_PORT),
+        onReceive: (payload) => socket.onReceive(payload),
         onDown: () => socket.onDown(),
       }
     })
@@ -65,19 +65,24 @@ function listen(site: SimSite, server: DataServer, programs: ProgramHost, proxie
 
 /** Makes the transport of a proxy's native client. It carries bytes, and finds servers by their names. */
 function proxyTransport(site: SimSite, self: string, events: TransportEvents): Transport {
-  const bytesOf = (body: unknown) =>
-    body instanceof Uint8Array ? body : encodeServerBatch((body as { messages: ServerMessage[] }).messages)
+  const bytesOf = (payload: unknown) =>
+    payload instanceof Uint8Array
+      ? payload
+      : encodeServerBatch((payload as { messages: ServerMessage[] }).messages)
   const transport = new SimTransport({
     ...site,
     self,
-    door: STORE_DOOR,
+    listener: STORE_LISTENER,
     listens: false,
-    events: { onBody: (from, body) => events.onBody(from, bytesOf(body), MEMBER), onDown: events.onDown },
+    events: {
+      onPayload: (from, payload) => events.onPayload(from, bytesOf(payload), MEMBER),
+      onDown: events.onDown,
+    },
   })
   return {
     self,
-    send: (to, body) => {
-      transport.send(to, body)
+    send: (to, payload) => {
+      transport.send(to, payload)
       return true
     },
     waitingBytes: () => 0,

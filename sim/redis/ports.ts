@@ -1,6 +1,6 @@
 import { countingTimer } from '../../redis/lua/script-timer.ts'
 import type { RedisPorts } from '../../redis/ports.ts'
-import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 
 const FACTS = {
   pid: 1,
@@ -14,15 +14,15 @@ const FACTS = {
   systemCpuSeconds: 0,
 }
 
-/** The world of the Redis listener in the present life of a simulated process. */
+/** The world of the Redis listener in the present incarnation of a simulated process. */
 export function simRedisPorts(site: SimSite): RedisPorts {
   const { process } = site
-  const life = new SimLife(site)
-  const rng = process.rng.fork(`redis ${process.life}`)
+  const incarnation = new SimIncarnation(site)
+  const rng = process.rng.fork(`redis ${process.incarnation}`)
   return {
-    timers: life.timers,
+    timers: incarnation.timers,
     wallMs: () => process.wallMs(),
-    nextIteration: (run) => void life.timers.after(0, run),
+    nextIteration: (run) => void incarnation.timers.after(0, run),
     rng,
     randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
     cpuMs: () => 0,

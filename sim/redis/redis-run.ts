@@ -122,7 +122,7 @@ export class RedisRun {
   /** Returns a bound on the distance of any server's wall clock from the true time. */
   #clockErrorUs({ kinds, actions }: FaultPlan): number {
     const jumpsMs = actions.reduce(
-      (sum, { deed }) => sum + (deed.type === 'wall-jump' ? Math.abs(deed.ms) : 0),
+      (sum, { fault }) => sum + (fault.type === 'wall-jump' ? Math.abs(fault.ms) : 0),
       0,
     )
     const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * DRIFT_BOUND) / 2 : 0

@@ -25,8 +25,8 @@ export class SimSocket implements ClientSocket, LinkEvents {
     this.#listeners.set(event, listener)
   }
 
-  onReceive(body: unknown): void {
-    this.#unread.push(String(body))
+  onReceive(payload: unknown): void {
+    this.#unread.push(String(payload))
     this.#deliver()
   }
 

@@ -25,15 +25,15 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
   must('EpochFence', isNext, who, words)
   if (overridden) return
-  const servesOn = servingMembers(before).some((member) => sameLife(after, member)?.serving === true)
+  const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
   must('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
   for (const member of servingMembers(after)) {
-    const was = sameLife(before, member)
+    const was = sameIncarnation(before, member)
     // A member is marked as serving only after it was a member for an epoch, in which it was handed off to.
     must('HandoffBeforeServing', was !== null || (!servesOn && isReturn(before, after)), who, words)
   }
-  const stayed = before.members.filter((member) => sameLife(after, member) !== null)
-  const kept = after.members.filter((member) => sameLife(before, member) !== null)
+  const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)
+  const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
   const isTurn =
     before.yielding === true && turned(before.members).every((member, i) => kept[i]?.server === member.server)
@@ -41,7 +41,7 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
 }
 
 /**
- * The only case in which a new life serves without a handoff: a server that served before is back, and alone.
+ * The only case in which a new incarnation serves without a handoff: a server that served before is back, and alone.
  */
 function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   const served = new Set(servingMembers(before).map(({ server }) => server))
@@ -49,7 +49,7 @@ function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   return alone !== undefined && others.length === 0 && served.has(alone.server)
 }
 
-export const sameLife = (
+export const sameIncarnation = (
   config: ChainConfig,
   { server, incarnation }: Pick<Member, 'server' | 'incarnation'>,
 ): Member | null =>

@@ -9,13 +9,13 @@ type Find = (server: string) => Replica | null
 export function checkLinks(replica: Replica, find: Find): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
-  const above = lifeOf(predecessorOf(config, self), find)
+  const above = incarnationOf(predecessorOf(config, self), find)
   if (above !== null) checkPair(above, replica)
-  const below = lifeOf(successorOf(config, self), find)
+  const below = incarnationOf(successorOf(config, self), find)
   if (below !== null) checkPair(replica, below)
 }
 
-function lifeOf(member: Joiner | null, find: Find): Replica | null {
+function incarnationOf(member: Joiner | null, find: Find): Replica | null {
   const replica = member === null ? null : find(member.server)
   return replica?.alive === true && replica.incarnation === member?.incarnation ? replica : null
 }

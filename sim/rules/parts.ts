@@ -1,14 +1,17 @@
 import type { CleanStore } from '../../chain/clean-store.ts'
-import { GRAVES, partIn, partsIn, partsOf, RESERVED, rootOf } from '../../protocol/collections.ts'
+import { partIn, partsIn, partsOf, RESERVED, rootOf, TOMBSTONES } from '../../protocol/collections.ts'
 import { RuleViolation } from './violation.ts'
 
-const RULE = { rule: 'each part of a collection belongs to a living root or lies in a grave', section: '3.2' }
+const RULE = {
+  rule: 'each part of a collection belongs to a living root or lies in a tombstone',
+  section: '3.2',
+}
 
 /** Checks that no part is left that can no longer be reached and will never be deleted. */
 export function checkParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
-  const dead = new Set(store.scan({ ...all, prefix: GRAVES }).map(({ key }) => partsIn(key)))
+  const dead = new Set(store.scan({ ...all, prefix: TOMBSTONES }).map(({ key }) => partsIn(key)))
   for (const { key } of store.scan({ ...all, prefix: RESERVED })) {
     const part = partIn(key)
     if (part === null || dead.has(part.siblings)) continue

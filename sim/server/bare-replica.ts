@@ -24,7 +24,7 @@ export interface Core {
 
 interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
   readonly store: Store
-  /** Makes the core of each life. Default: the chain's. */
+  /** Makes the core of each incarnation. Default: the chain's. */
   readonly core?: ((options: ReplicaOptions) => Core) | undefined
 }
 
@@ -68,7 +68,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     return this.#core !== null
   }
 
-  /** Begins a life with what log and store hold, under a lease that does not end. */
+  /** Begins an incarnation with what log and store hold, under a lease that does not end. */
   start(incarnation = this.incarnation + 1): void {
     const { core: makeCore = chainCore, ...options } = this.#options
     this.incarnation = asIncarnation(incarnation)
@@ -84,12 +84,12 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.flushes = 0
   }
 
-  /** Runs one turn with these events. A process that is down does nothing. */
+  /** Runs one iteration with these events. A process that is down does nothing. */
   turn(events: readonly ReplicaEvent[]): void {
     if (!this.up) return
     this.tellTime()
     for (const event of events) this.handle(event)
-    this.endTurn()
+    this.endIteration()
   }
 
   tellTime(): void {
@@ -101,7 +101,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.#core?.step(event, this)
   }
 
-  endTurn(): void {
+  endIteration(): void {
     this.#core?.step({ type: 'flush' }, this)
   }
 }

@@ -35,15 +35,15 @@ export class HeldEntries {
  * The write-ahead log of one replica, synced by hand: for worlds that decide themselves when a disk is done.
  */
 export class ChainLog extends ForgetfulLog<LogRecord> {
-  /** Position of the last record that was there when this life began. */
-  #lifeStart = 0
-  /** Positions of the `truncate` and `reset` records of this life. */
+  /** Position of the last record that was there when this incarnation began. */
+  #incarnationStart = 0
+  /** Positions of the `truncate` and `reset` records of this incarnation. */
   #rewrites: number[] = []
   /** The records that were dropped from the front led to this seq; the store holds that state. */
   droppedUpTo = 0
 
-  get lifeStart(): number {
-    return this.#lifeStart
+  get incarnationStart(): number {
+    return this.#incarnationStart
   }
 
   override append(record: LogRecord): number {
@@ -77,11 +77,11 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
   }
 
   /**
-   * The core's `durable` event once the records up to this position are synced; null: this life wrote none
+   * The core's `durable` event once the records up to this position are synced; null: this incarnation wrote none
    * that names a position.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
-    for (let at = upTo; at > this.#lifeStart && at >= this.firstPosition; at--) {
+    for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {
       const record = this.records[at - this.firstPosition]
       const position = record === undefined ? null : positionOf(record)
       if (position === null) continue
@@ -91,10 +91,10 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
     return null
   }
 
-  /** Forgets unsynced records, as every log here does, and begins a new life. */
+  /** Forgets unsynced records, as every log here does, and begins a new incarnation. */
   override forget(kept: number): void {
     super.forget(kept)
-    this.#lifeStart = this.lastPosition
+    this.#incarnationStart = this.lastPosition
     this.#rewrites = []
   }
 }

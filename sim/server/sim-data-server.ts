@@ -5,7 +5,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
-import { type ChainItem, encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
+import { type ChainItem, encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
@@ -24,7 +24,7 @@ import type { Carrier, DataServerPorts, StoredRecord } from '../../server/ports.
 import type { HostedReplica, MakeHost } from '../../server/replica-host.ts'
 import { simProcedures } from '../client/procedures.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { SimLife, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 import { SimMembership } from '../control/sim-membership.ts'
 import { type DiskModel, RottenLogError, SimDisk, SimLog } from '../kernel/disk.ts'
 import type { Network } from '../kernel/network.ts'
@@ -38,8 +38,8 @@ import { DurableIndex, SimWal } from './sim-wal.ts'
 import { traceLeases, wordsOf } from './trace-lines.ts'
 import { borrowed, INTRUDER, userNamed } from './users.ts'
 
-/** Name of the door at which data servers accept each other and native clients. */
-export const STORE_DOOR = 'store'
+/** Name of the listener at which data servers accept each other and native clients. */
+export const STORE_LISTENER = 'store'
 
 /** The cluster that simulated servers belong to, unless another one is named. */
 export const CLUSTER_ID = 'simulated'
@@ -60,7 +60,7 @@ interface SimDataServerOptions {
    */
   readonly durability?: Durability
   readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'fanOutBytes' | 'tickMs' | 'rests'>
-  /** Makes what keeps the copies alike, anew for each life. Default: a chain. */
+  /** Makes what keeps the copies alike, anew for each incarnation. Default: a chain. */
   readonly makeHost?: (process: SimProcess) => MakeHost
   /** True: the network brings one message to all servers that host a chain. Default: false. */
   readonly multiplies?: boolean
@@ -71,7 +71,7 @@ interface SimDataServerOptions {
   /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
   readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
-  /** Makes further parts of the server, anew for each life. */
+  /** Makes further parts of the server, anew for each incarnation. */
   readonly extend?: ((site: SimSite) => ServerExtension) | undefined
 }
 
@@ -116,7 +116,7 @@ export class SimDataServer {
   readonly #index: DurableIndex
   readonly #guesses: Rng
   #memory = new SimMemory()
-  #incarnation = 0
+  #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
   #membership: SimMembership | null = null
@@ -124,7 +124,7 @@ export class SimDataServer {
   #replicas: Map<ChainId, Replica> = new Map()
   /**
    * Objections of the observer to answers about the newest committed version, by `askedOf`. A process that
-   * was paused answers several questions in one turn, and perhaps in two epochs.
+   * was paused answers several questions in one iteration, and perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
 
@@ -143,7 +143,7 @@ export class SimDataServer {
 
   // Operators and faults. The process has crashes, pauses and slowness; the disk can be full.
 
-  /** Begins a life with what the disk holds. Where the log is rotten, the process ends at once. */
+  /** Begins an incarnation with what the disk holds. Where the log is rotten, the process ends at once. */
   boot(): void {
     this.process.start(() => {
       this.process.onCrash(() => this.#ended())
@@ -162,7 +162,7 @@ export class SimDataServer {
   }
 
   /**
-   * Ends this life in good order: the server stops serving and leaves the cluster, and its process ends a
+   * Ends this incarnation in good order: the server stops serving and leaves the cluster, and its process ends a
    * little later.
    */
   stop(): void {
@@ -182,7 +182,7 @@ export class SimDataServer {
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
     this.#memory = new SimMemory()
-    this.#incarnation = 0
+    this.#lastIncarnation = 0
     this.#directories++
   }
 
@@ -202,7 +202,7 @@ export class SimDataServer {
     return this.id
   }
 
-  /** Replicas of the running life; null while the process is down. */
+  /** Replicas of the running incarnation; null while the process is down. */
   get replicas(): ReadonlyMap<ChainId, Replica> | null {
     const server = this.#server
     if (server === null) return null
@@ -223,7 +223,7 @@ export class SimDataServer {
     return this.#server?.hosted(chain) ?? null
   }
 
-  /** The running life; null while the process is down. */
+  /** The running incarnation; null while the process is down. */
   get server(): DataServer | null {
     return this.#server
   }
@@ -240,12 +240,12 @@ export class SimDataServer {
     return !receivingSnapshot && applied.seq >= position.seq ? 'state' : null
   }
 
-  // One life.
+  // One incarnation.
 
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
     const site = { network, process }
-    const life = new SimLife(site)
+    const running = new SimIncarnation(site)
     const incarnation = this.#nextIncarnation()
     this.#extension = this.#options.extend?.(site)
     const server = new DataServer(
@@ -261,15 +261,15 @@ export class SimDataServer {
         onReport: (chain, report) => this.#membership?.report(chain, report),
         onStorageFailed: () => this.#membership?.abandon(),
       },
-      this.#ports(life),
+      this.#ports(running),
     )
     const transport = new SimTransport({
       network,
       process,
-      door: STORE_DOOR,
+      listener: STORE_LISTENER,
       listens: true,
       events: {
-        onBody: (from, body) => this.#onBody(server, from, body),
+        onPayload: (from, payload) => this.#onPayload(server, from, payload),
         onDown: (peer) => server.onDown(peer),
       },
     })
@@ -307,11 +307,11 @@ export class SimDataServer {
   }
 
   #nextIncarnation(): Incarnation {
-    this.#incarnation = Math.max(this.process.wallMs(), this.#incarnation + 1)
-    return asIncarnation(this.#incarnation)
+    this.#lastIncarnation = Math.max(this.process.wallMs(), this.#lastIncarnation + 1)
+    return asIncarnation(this.#lastIncarnation)
   }
 
-  #ports(life: SimLife): DataServerPorts {
+  #ports(running: SimIncarnation): DataServerPorts {
     const { process, disk } = this
     return {
       clock: {
@@ -323,8 +323,8 @@ export class SimDataServer {
       ...(this.#extension && { stopwatchMs: this.#extension.stopwatchMs }),
       timers: process.timers,
       logger: traceLogger(process),
-      atTurnEnd: (run) => process.atTurnEnd(run),
-      onBug: life.onBug,
+      atIterationEnd: (run) => process.atIterationEnd(run),
+      onBug: running.onBug,
       openWal: (events) => {
         const wal = new SimWal({
           disk,
@@ -357,9 +357,9 @@ export class SimDataServer {
 
   // Messages.
 
-  #onBody(server: DataServer, from: string, body: unknown): void {
+  #onPayload(server: DataServer, from: string, payload: unknown): void {
     try {
-      this.#onBatch(server, from, body instanceof Uint8Array ? decodeBatch(body) : (body as Batch))
+      this.#onBatch(server, from, payload instanceof Uint8Array ? decodeBatch(payload) : (payload as Batch))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.process.note('connection closed', () => `${from}: ${error.message}`)
@@ -387,14 +387,14 @@ export class SimDataServer {
     server.incoming.onBatch(from, { type: 'chain', cluster, items: [item] })
     handled?.()
     if (replica !== null && item.message.type === 'version-query')
-      this.#judgeVersion(replica, from, item.chain, item.message)
+      this.#checkVersion(replica, from, item.chain, item.message)
   }
 
   /**
    * Judges an answer about the newest committed version now, when it is decided. The answer leaves at the end
    * of the turn, which may be long after the lease of a slow process.
    */
-  #judgeVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
+  #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
     const asked = askedOf(chain, from, message)
     this.#wrongVersions.delete(asked)
@@ -422,8 +422,8 @@ export class SimDataServer {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const tell = (to: ServerId, items: readonly ChainItem[]) => {
-      const bodies = codec ? encodeChainBodies(items, cluster) : [{ type: 'chain', cluster, items }]
-      for (const body of bodies) transport.send(to, body)
+      const payloads = codec ? encodeChainPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
+      for (const payload of payloads) transport.send(to, payload)
     }
     return {
       toServer: (to, items) => {

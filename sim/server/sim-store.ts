@@ -28,7 +28,7 @@ export class SimStore extends ForgetfulStore implements DurableStore {
     this.#batchDelayMs = batchDelayMs
   }
 
-  /** Begins a life of its process. */
+  /** Begins an incarnation of its process. */
   begin(events: StoreEvents & { onApply(entry: Entry): void }): this {
     this.#events = events
     this.onApply = events.onApply
@@ -61,10 +61,10 @@ export class SimStore extends ForgetfulStore implements DurableStore {
     const [batch] = this.sealed
     if (batch === undefined || this.#writing || this.#failed) return
     const { process } = this.#disk
-    const { life } = process
+    const { incarnation } = process
     this.#writing = true
     process.kernel.scheduler.after(2 * this.#disk.fsyncUs(), () => {
-      if (process.life !== life || !process.alive) return
+      if (process.incarnation !== incarnation || !process.alive) return
       this.#writing = false
       if (this.#disk.full) {
         this.#failed = true

@@ -2,7 +2,7 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import { RECORD_TYPE, recordBody, recordHeader, storedRecords } from '../../server/chain-records.ts'
+import { RECORD_TYPE, recordHeader, recordPayload, storedRecords } from '../../server/chain-records.ts'
 import type { RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../server/ports.ts'
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
 import { HeldEntries } from './chain-log.ts'
@@ -11,7 +11,7 @@ import { HeldEntries } from './chain-log.ts'
 const INTERVAL_MS = 100
 
 /**
- * One life of a data server's log on a simulated disk. Positions are those of the `SimLog`, which outlives
+ * One incarnation of a data server's log on a simulated disk. Positions are those of the `SimLog`, which outlives
  * it.
  */
 export class SimWal implements ServerWal, RecordWriter {
@@ -117,11 +117,15 @@ export class SimWal implements ServerWal, RecordWriter {
 
 function throughBytes(chain: ChainId, record: LogRecord, walPosition: number): StoredRecord {
   const header = recordHeader(chain)
-  const body = recordBody(record)
-  const payload = new Uint8Array(header.length + body.length)
-  payload.set(header)
-  payload.set(body, header.length)
-  for (const stored of storedRecords({ type: RECORD_TYPE[record.type], payload, position: walPosition }))
+  const payload = recordPayload(record)
+  const bytes = new Uint8Array(header.length + payload.length)
+  bytes.set(header)
+  bytes.set(payload, header.length)
+  for (const stored of storedRecords({
+    type: RECORD_TYPE[record.type],
+    payload: bytes,
+    position: walPosition,
+  }))
     return stored
   throw new Error('a record of nothing')
 }

@@ -3,7 +3,7 @@ import type { Batch } from '../../protocol/codec/batch.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
-/** Gives each new or renewed lease of this life a line in the trace. */
+/** Gives each new or renewed lease of this incarnation a line in the trace. */
 export function traceLeases(server: DataServer, process: SimProcess): void {
   const { trace, scheduler } = process.kernel
   const renew = server.renewLease.bind(server)

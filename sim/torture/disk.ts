@@ -103,7 +103,7 @@ export class Disk {
 
   /**
    * Loses everything that was not synced. No process may have a file open on the disk, so its process was
-   * killed before. The kernel may have written any part of the unsynced data before, in any order: with dice,
+   * killed before. The kernel may have written any part of the unsynced data before, in any order: with rng,
    * it writes some of it.
    */
   async cutPower(rng: Rng | null = null): Promise<void> {

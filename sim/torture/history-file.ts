@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import type { HistoryEvent, HistoryHeader, Operation } from '../checker/operations.ts'
 import type { Verdict } from '../checker/verdict.ts'
 import { renderPage } from '../verdict-page/render.ts'
-import { doubtfulIn } from './judge.ts'
+import { doubtfulIn } from './checker.ts'
 
 /** Writes events as a history that `catenary check` reads. */
 export function writeHistory(

@@ -16,7 +16,7 @@ import { RedisWitness } from './redis-witness.ts'
 /** Longest pause between two operations of one client. */
 const PAUSE_MS = 8
 /**
- * The recorded operations stay in memory until they are judged. In a torture that is longer than this,
+ * The recorded operations stay in memory until they are checked. In a torture that is longer than this,
  * clients pause longer.
  */
 const FULL_RATE_MS = 5 * 60_000
@@ -157,7 +157,7 @@ export class Load {
  * at once.
  */
 const clientOver = (engine: Engine, name: string): WorkloadClient => ({
-  process: { name, alive: true, life: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },
+  process: { name, alive: true, incarnation: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },
   boot: () => {},
   submit: (operation, waiter) => {
     engine.submit(

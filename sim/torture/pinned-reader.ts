@@ -52,7 +52,7 @@ export class PinnedReader {
       transport: kind,
       self: `client-pinned-${server}-${process.pid}`,
       cluster: 'catenary',
-      events: { onBody: (_, body) => reader?.onBody(body), onDown: () => reader?.onDown() },
+      events: { onPayload: (_, payload) => reader?.onPayload(payload), onDown: () => reader?.onDown() },
     })
     if (kind === 'tcp')
       transport.setAddress(server, { host: cluster.host(server), port: cluster.port(server) })
@@ -78,8 +78,8 @@ export class PinnedReader {
     await this.#transport.close()
   }
 
-  onBody(body: Uint8Array): void {
-    for (const reply of decodeServerBatch(body)) {
+  onPayload(payload: Uint8Array): void {
+    for (const reply of decodeServerBatch(payload)) {
       if (reply.type === 'failed' && reply.map !== null) this.#chains = reply.map.chains
       if (reply.call === this.#waiting?.call) this.#finish(reply)
     }
@@ -126,7 +126,7 @@ export class PinnedReader {
           resolve(reply)
         },
       }
-      const body = encodeClientBatch([
+      const payload = encodeClientBatch([
         {
           type: 'read',
           call,
@@ -135,7 +135,7 @@ export class PinnedReader {
           options: { consistency: { type: 'strong' }, atLeast: NO_SEQ },
         },
       ])
-      if (this.#transport.send(this.#server, body)) this.#transport.flush()
+      if (this.#transport.send(this.#server, payload)) this.#transport.flush()
       else this.onDown()
     })
   }

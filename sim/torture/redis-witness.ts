@@ -1,5 +1,5 @@
 /**
- * ioredis as a witness: it works on the keys of the native clients, and its operations are judged with
+ * ioredis as a witness: it works on the keys of the native clients, and its operations are checked with
  * theirs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,12 +25,12 @@ export class RedisWitness {
     options: PinnedReaderOptions,
   ): Promise<RedisWitness> {
     const { Cluster } = await loadIoredis()
-    const doors = cluster.servers.map((server) => ({
+    const listeners = cluster.servers.map((server) => ({
       host: cluster.host(server.name),
       port: cluster.redisPort(server.name),
     }))
     // It follows redirections. It must not repeat a write that got no answer, because that could count twice.
-    const redis = new Cluster(doors, {
+    const redis = new Cluster(listeners, {
       ...{ scaleReads: 'all', slotsRefreshInterval: 1000, enableOfflineQueue: false },
       ...{ retryDelayOnFailover: 0, retryDelayOnClusterDown: 0 },
       redisOptions: { autoResendUnfulfilledCommands: false },

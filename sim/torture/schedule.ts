@@ -69,15 +69,15 @@ const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> =
 
 /** Mostly draws roles, because rules depend on them. */
 function drawOne({ rng, servers, coordinators, chains }: ScheduleOptions): Target {
-  const dice = rng.fraction()
-  if (dice < 0.55)
+  const fraction = rng.fraction()
+  if (fraction < 0.55)
     return {
       type: 'member',
       chain: rng.below(chains),
       position: rng.pick(['head', 'middle', 'tail'] as const),
     }
-  if (dice < 0.75) return { type: 'server', index: rng.below(servers) }
-  if (dice < 0.9) return { type: 'leader' }
+  if (fraction < 0.75) return { type: 'server', index: rng.below(servers) }
+  if (fraction < 0.9) return { type: 'leader' }
   return { type: 'coordinator', index: rng.below(coordinators) }
 }
 

@@ -12,11 +12,11 @@ import { Rng } from '../kernel/rng.ts'
 import { type LocalCluster, layOutCluster } from '../local-cluster/local-cluster.ts'
 import { LocalOperator } from '../local-cluster/local-operator.ts'
 import { missingPackage } from '../local-cluster/optional-package.ts'
+import { doubtfulIn, judge } from './checker.ts'
 import { FAULT_KINDS, type FaultKind } from './faults.ts'
 import { type FaultFigures, faultFigures } from './figures.ts'
 import { type Ground, prepareGround } from './ground.ts'
 import { eventsOf, writeHistory, writePage } from './history-file.ts'
-import { doubtfulIn, judge } from './judge.ts'
 import { Load } from './load.ts'
 import { Nemesis } from './nemesis.ts'
 import { planFaults } from './schedule.ts'
@@ -57,7 +57,7 @@ interface TortureTalk {
 
 export interface TortureResult {
   readonly figures: readonly FaultFigures[]
-  readonly judged: Verdict
+  readonly checked: Verdict
   /**
    * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
    * does not recover.
@@ -154,7 +154,7 @@ async function onGround(options: TortureOptions, stage: Stage, talk: TortureTalk
     talk.say(
       `${coordinators} coordinators and ${servers} servers with ${chains} chains are up; faults: ${stage.faults.join(', ')}; seed ${options.seed}`,
     )
-    return await judged(options, cluster, await suffered(options, stage, cluster, talk), talk)
+    return await checked(options, cluster, await suffered(options, stage, cluster, talk), talk)
   } catch (error) {
     talk.signal.throwIfAborted() // errors are expected now, because everything is being ended
     const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
@@ -243,7 +243,7 @@ function untilWhole(cluster: LocalCluster, signal: AbortSignal): Promise<void> {
   return Promise.race([cluster.untilWhole({ timeoutMs: WHOLE_TIMEOUT_MS }), stopped])
 }
 
-async function judged(
+async function checked(
   options: TortureOptions,
   cluster: LocalCluster,
   { history, nemesis, problems, whole }: Suffered,
@@ -251,12 +251,12 @@ async function judged(
 ): Promise<TortureResult> {
   await cluster.stop()
   const { events } = history
-  talk.say(`judging ${history.operations} operations`)
+  talk.say(`checking ${history.operations} operations`)
   const verdict = await judge(events, {
     signal: talk.signal,
-    progress: (count, all) => talk.progress(`judged ${count} of ${all} groups of keys`),
+    progress: (count, all) => talk.progress(`checked ${count} of ${all} groups of keys`),
   })
-  const isClean = verdict.judgement === 'linearizable' && problems.length === 0
+  const isClean = verdict.conclusion === 'linearizable' && problems.length === 0
   const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
   if (out !== null) {
     mkdirSync(out, { recursive: true })
@@ -268,5 +268,5 @@ async function judged(
     if (doubtful.length > 0) writePage(join(out, 'page.html'), verdict, options)
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
   }
-  return { figures: faultFigures(events, nemesis.inflicted, whole), judged: verdict, problems, out }
+  return { figures: faultFigures(events, nemesis.inflicted, whole), checked: verdict, problems, out }
 }

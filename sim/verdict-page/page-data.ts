@@ -3,7 +3,7 @@
 import { kindOf, labelOf, type OperationKind } from '../checker/explain/labels.ts'
 import { clip, visible } from '../checker/explain/text.ts'
 import type { ModelName, Operation } from '../checker/operations.ts'
-import type { Judgement, PartVerdict, Verdict } from '../checker/verdict.ts'
+import type { Conclusion, PartVerdict, Verdict } from '../checker/verdict.ts'
 import { longestOrder, type Placement, placementsOf, pointsOf } from './placement.ts'
 import { canFollow, type FollowedState, follow, stateText } from './states.ts'
 import { guessedUnit, type Lane, lanesOf, type TimeUnit, timelineOf } from './timeline.ts'
@@ -19,7 +19,7 @@ export interface PageData {
 
 export interface PartData {
   readonly name: string
-  readonly judgement: Judgement
+  readonly conclusion: Conclusion
   readonly reason: string | null
   readonly operations: number
   readonly placed: number
@@ -76,7 +76,7 @@ export function pageData(verdict: Verdict, unit: TimeUnit | undefined): PageData
 /** The first that failed, or else the first that is not known, or else the one with the most to see. */
 function firstToShow(parts: readonly PartVerdict[]): number {
   for (const wanted of ['not-linearizable', 'unknown'] as const) {
-    const found = parts.findIndex(({ judgement }) => judgement === wanted)
+    const found = parts.findIndex(({ conclusion }) => conclusion === wanted)
     if (found >= 0) return found
   }
   let largest = 0
@@ -89,7 +89,7 @@ function firstToShow(parts: readonly PartVerdict[]): number {
 function partData(model: ModelName, part: PartVerdict): PartData {
   return {
     name: visible(part.name),
-    judgement: part.judgement,
+    conclusion: part.conclusion,
     reason: part.reason === null ? null : visible(part.reason),
     operations: part.operations.length,
     placed: part.longestPrefix.length,
@@ -108,7 +108,7 @@ function wholeView(model: ModelName, part: PartVerdict): ViewData {
 function smallestView(model: ModelName, part: PartVerdict, smallest: readonly Operation[]): ViewData {
   const ids = new Set(smallest.map(({ id }) => id))
   const order = longestOrder(model, smallest) ?? part.longestPrefix.filter((id) => ids.has(id))
-  const view = viewData(model, { judgement: part.judgement, operations: smallest }, order, null)
+  const view = viewData(model, { conclusion: part.conclusion, operations: smallest }, order, null)
   return canFollow(model) ? view : unordered(view, ids)
 }
 
@@ -128,7 +128,7 @@ function unordered(view: ViewData, involved: ReadonlySet<number>): ViewData {
 
 function viewData(
   model: ModelName,
-  history: Pick<PartVerdict, 'judgement' | 'operations'>,
+  history: Pick<PartVerdict, 'conclusion' | 'operations'>,
   order: readonly number[],
   stateAfter: string | null,
 ): ViewData {
@@ -142,7 +142,7 @@ function viewData(
   const obstacles = obstaclesOf(operations, {
     placements: placementsOf(operations, known),
     state: canFollow(model) ? last : null,
-    failed: history.judgement === 'not-linearizable',
+    failed: history.conclusion === 'not-linearizable',
   })
   const finalState = stateAfter === null || stateAfter === '' ? stateText(last) : visible(stateAfter)
   return {

@@ -48,7 +48,7 @@ export function longestOrder(model: ModelName, operations: readonly Operation[])
   if (!canFollow(model) || operations.length > SEARCHED_OPERATIONS_MAX) return null
   const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
   const [part] = check(operations, { model, partition: false, limits }).parts
-  return part?.judgement === 'not-linearizable' ? part.longestPrefix : null
+  return part?.conclusion === 'not-linearizable' ? part.longestPrefix : null
 }
 
 /** Room that a point keeps from the ends of its bar, in steps of the time line. */

@@ -1,6 +1,6 @@
 /** Writes a verdict as one HTML page that needs nothing else: styles, drawing and script are inside. */
 import { clip, escapeHtml, plural, scriptJson, visible } from '../checker/explain/text.ts'
-import type { Judgement, PartVerdict, Verdict } from '../checker/verdict.ts'
+import type { Conclusion, PartVerdict, Verdict } from '../checker/verdict.ts'
 import { fillPage } from './fill-page.ts'
 import { type PageData, type PartData, pageData, type ViewData } from './page-data.ts'
 import type { TimeUnit } from './timeline.ts'
@@ -29,25 +29,25 @@ interface PageOptions {
 export function renderPage(verdict: Verdict, options: PageOptions): string {
   const data = pageData(verdict, options.timeUnit)
   return fillPage('verdict-page', {
-    title: `${escapeHtml(visible(options.title))}: ${WORDS[verdict.judgement]}`,
+    title: `${escapeHtml(visible(options.title))}: ${WORDS[verdict.conclusion]}`,
     headline: headline(verdict, data, options),
     'without-script': withoutScript(data),
     data: scriptJson(data),
   })
 }
 
-const WORDS: Record<Judgement, string> = {
+const WORDS: Record<Conclusion, string> = {
   linearizable: 'linearizable',
   'not-linearizable': 'not linearizable',
   unknown: 'not decided',
 }
-const LOOKS: Record<Judgement, string> = {
+const LOOKS: Record<Conclusion, string> = {
   linearizable: 'good',
   'not-linearizable': 'bad',
   unknown: 'unsure',
 }
 /** A tick in a circle, a cross in an octagon, a question in a diamond: told apart by shape alone. */
-const ICONS: Record<Judgement, string> = {
+const ICONS: Record<Conclusion, string> = {
   linearizable: '<circle cx="24" cy="24" r="21"/><path d="M14 25l7 7 13-15"/>',
   'not-linearizable':
     '<path d="M15.5 4h17L44 15.5v17L32.5 44h-17L4 32.5v-17z"/><path d="M16 16l16 16M32 16L16 32"/>',
@@ -66,21 +66,21 @@ function headline(verdict: Verdict, data: PageData, options: PageOptions): strin
   ]
   const source = options.source === undefined ? '' : `<span>${escapeHtml(visible(options.source))}</span>`
   return `<p class="over"><b>${escapeHtml(visible(options.title))}</b>${source}</p>
-<header class="card verdict ${LOOKS[verdict.judgement]}">
-<svg viewBox="0 0 48 48" fill="none" stroke="currentColor" stroke-width="4" stroke-linecap="round" stroke-linejoin="round" aria-hidden="true">${ICONS[verdict.judgement]}</svg>
-<h1>${capital(WORDS[verdict.judgement])}</h1>
+<header class="card verdict ${LOOKS[verdict.conclusion]}">
+<svg viewBox="0 0 48 48" fill="none" stroke="currentColor" stroke-width="4" stroke-linecap="round" stroke-linejoin="round" aria-hidden="true">${ICONS[verdict.conclusion]}</svg>
+<h1>${capital(WORDS[verdict.conclusion])}</h1>
 <p id="reason">${escapeHtml(sentence(verdict, chosen))}</p>${longest(data)}
 <p class="facts">${facts.filter((fact) => fact !== '').join(' · ')}</p>
 </header>`
 }
 
 function sentence(verdict: Verdict, chosen: PartVerdict | undefined): string {
-  const others = verdict.parts.filter(({ judgement }) => judgement === verdict.judgement).length - 1
+  const others = verdict.parts.filter(({ conclusion }) => conclusion === verdict.conclusion).length - 1
   const where =
     verdict.parts.length > 1 && chosen !== undefined ? `Key ${clip(visible(chosen.name), 80)}: ` : ''
-  const fate = verdict.judgement === 'unknown' ? 'undecided' : 'not linearizable'
+  const fate = verdict.conclusion === 'unknown' ? 'undecided' : 'not linearizable'
   const more = others > 0 ? ` ${plural(others, 'other part is', 'other parts are')} ${fate}, too.` : ''
-  switch (verdict.judgement) {
+  switch (verdict.conclusion) {
     case 'linearizable':
       if (verdict.operations === 0) return 'The history is empty, and nothing contradicts it.'
       return 'Every answer is explained by one order of the operations in which each takes effect at one moment between its call and its return.'
@@ -94,7 +94,7 @@ function sentence(verdict: Verdict, chosen: PartVerdict | undefined): string {
 /** Says how far the longest order came, and what stopped it. */
 function longest(data: PageData): string {
   const part = data.parts[data.first]
-  if (part === undefined || part.judgement !== 'not-linearizable') return ''
+  if (part === undefined || part.conclusion !== 'not-linearizable') return ''
   const view = part.smallest ?? part.whole
   const index = view.operations.findIndex(({ placement, why }) => placement === 'stuck' && why !== null)
   const stuck = view.operations[index]
@@ -129,7 +129,7 @@ function withoutScript(data: PageData): string {
 }
 
 function heading(part: PartData): string {
-  return `${escapeHtml(clip(part.name, 80))}: ${WORDS[part.judgement]}`
+  return `${escapeHtml(clip(part.name, 80))}: ${WORDS[part.conclusion]}`
 }
 
 function lineText(view: ViewData, index: number): string {

@@ -19,7 +19,7 @@ export const canFollow = (model: ModelName): boolean => model !== 'znodes'
 export function follow(state: FollowedState, operation: Operation): string | null {
   const { input, output } = keyValueOf(operation)
   const { shows } = factsOf(operation)
-  // Recorders differ in what an untouched key holds, and the checker has judged it.
+  // Recorders differ in what an untouched key holds, and the checker has checked it.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
   const untouched = (key: string): Cell => ({ value: isEmpty(key) ? '' : null, version: 0, isExact: false })
   const before = new Map(keysOf(input).map((key) => [key, state.get(key) ?? untouched(key)]))

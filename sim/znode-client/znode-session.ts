@@ -1,7 +1,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { SimLife, type SimSite, sessionPlatform } from '../control/session-platform.ts'
+import { SimIncarnation, type SimSite, sessionPlatform } from '../control/session-platform.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
 import { Cable } from './cable.ts'
 
@@ -11,7 +11,7 @@ interface ZnodeSessionOptions {
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number
   readonly renewExpired: boolean
-  /** One observer for each life of a client. */
+  /** One observer for each incarnation of a client. */
   readonly observer: SessionObserver
   /** Called when the client was told that this session is over, so that its ephemerals are gone. */
   readonly onEnded: (session: bigint) => void
@@ -28,7 +28,7 @@ const RENEW_AFTER_MS = 100
 /** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
 export class ZnodeSession {
   readonly cable = new Cable()
-  readonly life: SimLife
+  readonly incarnation: SimIncarnation
   /** The name of the client and of its observer. */
   readonly name: string
   readonly observer: SessionObserver
@@ -44,8 +44,8 @@ export class ZnodeSession {
     const { site, servers, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
-    this.life = new SimLife(site)
-    const platform = observer.watching(this.cable.over(sessionPlatform(site, this.life)))
+    this.incarnation = new SimIncarnation(site)
+    const platform = observer.watching(this.cable.over(sessionPlatform(site, this.incarnation)))
     this.#client = coordinatorOver({ servers, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId
@@ -88,7 +88,7 @@ export class ZnodeSession {
   }
 
   pass(ms: number): Promise<void> {
-    return new Promise((resolve) => this.life.timers.after(ms, () => resolve()))
+    return new Promise((resolve) => this.incarnation.timers.after(ms, () => resolve()))
   }
 
   /**
@@ -111,6 +111,6 @@ export class ZnodeSession {
     this.#sessions++
     this.#id = 0n
     this.#options.onEnded(id)
-    if (!this.#options.renewExpired) this.life.timers.after(RENEW_AFTER_MS, () => this.#client.renew())
+    if (!this.#options.renewExpired) this.incarnation.timers.after(RENEW_AFTER_MS, () => this.#client.renew())
   }
 }

@@ -2,16 +2,16 @@ import type { HistoryRecorder } from '../client/history.ts'
 import type { SimSite } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
-import { Ephemerals } from './ephemerals.ts'
 import {
-  drawJudged,
+  type CheckedOperation,
+  drawChecked,
   drawRead,
   endUnknown,
-  type JudgedOperation,
   type OpenOperation,
   perform,
   sync,
-} from './judged-operations.ts'
+} from './checked-operations.ts'
+import { Ephemerals } from './ephemerals.ts'
 import { noReadings, ReadyWriter, readConfiguration } from './ready-file.ts'
 import { Subtrees } from './subtrees.ts'
 import { ZnodeSession } from './znode-session.ts'
@@ -47,7 +47,7 @@ const READER_SHARE = 0.4
 const SILENCE = [0.5, 2] as const
 
 /**
- * A client of the znode tree. It draws what it does by its dice, lets the real client do it, and records the
+ * A client of the znode tree. It draws what it does by its rng, lets the real client do it, and records the
  * answers.
  */
 export class ZnodeWorkload {
@@ -75,7 +75,7 @@ export class ZnodeWorkload {
     return this.#options.process.name
   }
 
-  /** Begins a life of the process. */
+  /** Begins an incarnation of the process. */
   start(): void {
     const { process } = this.#options
     process.start(() => {
@@ -114,7 +114,7 @@ export class ZnodeWorkload {
         const { error } = await session.attempt((client) => client.sync('/'))
         if (error === null) await this.#options.run.ephemerals.look(session)
         if (error === null) done()
-        else session.life.timers.after(100, again)
+        else session.incarnation.timers.after(100, again)
       })
     process.promiseTimers.after(0, again)
   }
@@ -147,7 +147,7 @@ export class ZnodeWorkload {
 
   #think(): void {
     const [from, to] = this.#options.thinkMs
-    this.#session?.life.timers.after(from + this.#rng.fraction() * (to - from), () => this.#next())
+    this.#session?.incarnation.timers.after(from + this.#rng.fraction() * (to - from), () => this.#next())
   }
 
   #next(): void {
@@ -163,9 +163,9 @@ export class ZnodeWorkload {
     try {
       await thing(session)
     } catch (error) {
-      session.life.onBug(error)
+      session.incarnation.onBug(error)
     }
-    if (!session.life.isOver) this.#busy--
+    if (!session.incarnation.isOver) this.#busy--
   }
 
   #doSomething(session: ZnodeSession): Promise<unknown> {
@@ -174,23 +174,23 @@ export class ZnodeWorkload {
       return this.#writer === null && this.#rng.chance(0.3)
         ? this.#configuration(session)
         : this.#syncAndRead(session)
-    const dice = this.#rng.below(1000)
-    if (dice < 550) return this.#perform(session, this.#draw())
-    if (dice < 680) return this.#manyAtOnce(session, this.#rng.between(2, BURST_MAX))
-    if (dice < 780) return this.#syncAndRead(session)
-    if (dice < 890) return this.#configuration(session)
-    if (dice < 915) return run.ephemerals.create(session)
-    if (dice < 935) return run.ephemerals.look(session)
-    if (dice < 980) return this.#move(session)
-    return dice < 988 ? this.#beSilent(session) : this.#close(session)
+    const rng = this.#rng.below(1000)
+    if (rng < 550) return this.#perform(session, this.#draw())
+    if (rng < 680) return this.#manyAtOnce(session, this.#rng.between(2, BURST_MAX))
+    if (rng < 780) return this.#syncAndRead(session)
+    if (rng < 890) return this.#configuration(session)
+    if (rng < 915) return run.ephemerals.create(session)
+    if (rng < 935) return run.ephemerals.look(session)
+    if (rng < 980) return this.#move(session)
+    return rng < 988 ? this.#beSilent(session) : this.#close(session)
   }
 
-  #draw(): JudgedOperation {
+  #draw(): CheckedOperation {
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
-    return drawJudged(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
+    return drawChecked(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
   }
 
-  #perform(session: ZnodeSession, operation: JudgedOperation): Promise<void> {
+  #perform(session: ZnodeSession, operation: CheckedOperation): Promise<void> {
     const { run, process } = this.#options
     process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
     return perform(operation, {
@@ -246,6 +246,6 @@ export class ZnodeWorkload {
   async #close(session: ZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await Promise.all([session.close(), underWay])
-    if (!session.life.isOver) this.#openSession()
+    if (!session.incarnation.isOver) this.#openSession()
   }
 }

@@ -90,16 +90,16 @@ class Node implements Outbox {
   }
 
   /** The turn ends, and the log has it: what there is to say, as bytes. */
-  endTurn(): [ServerId, Uint8Array][] {
+  endIteration(): [ServerId, Uint8Array][] {
     const { log, rewrites } = this.replica
     this.step({ type: 'durable', position: log.lastPosition, rewrites })
     this.step({ type: 'flush' })
-    const bodies = [...this.#outgoing].map(([to, items]): [ServerId, Uint8Array] => [
+    const payloads = [...this.#outgoing].map(([to, items]): [ServerId, Uint8Array] => [
       to,
       encodeChainBatch(items),
     ])
     this.#outgoing.clear()
-    return bodies
+    return payloads
   }
 }
 
@@ -123,9 +123,9 @@ function settle(nodes: ReadonlyMap<ServerId, Node>): void {
   for (let busy = true; busy; ) {
     busy = false
     for (const [from, node] of nodes)
-      for (const [to, body] of node.endTurn()) {
+      for (const [to, payload] of node.endIteration()) {
         busy = true
-        for (const { message } of decodeChainBatch(body))
+        for (const { message } of decodeChainBatch(payload))
           nodes.get(to)?.step({ type: 'message', from, message })
       }
   }

@@ -42,8 +42,8 @@ async function lecture(browser: Browser): Promise<Page> {
   return page
 }
 
-/** The processor time of the page's process so far. Other work on the machine changes it little. */
-async function processorMs(page: Page): Promise<number> {
+/** The CPU time of the page's process so far. Other work on the machine changes it little. */
+async function cpuMs(page: Page): Promise<number> {
   const session = await page.context().newCDPSession(page)
   await session.send('Performance.enable')
   const { metrics } = await session.send('Performance.getMetrics')
@@ -64,11 +64,11 @@ async function start(browser: Browser): Promise<void> {
     for (let i = 0; i < 5; i++) {
       const page = await openAt(browser, address)
       timesMs.push(await page.evaluate("performance.getEntriesByName('interactive')[0].startTime"))
-      workMs.push(await processorMs(page))
+      workMs.push(await cpuMs(page))
       await page.close()
     }
     report(`usable at #${address} (goal 1500 ms)`, timesMs)
-    report('  processor time, all threads', workMs)
+    report('  CPU time, all threads', workMs)
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Measures what a Lua script costs the head of a chain by itself: the processor time of a rate limiter's
+ * Measures what a Lua script costs the head of a chain by itself: the CPU time of a rate limiter's
  * script, and that of the same commands without a script.
  *
  *     node dist/test/bench/script-cost.js
@@ -32,7 +32,7 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
     return { command: commandOf(args), args }
   })
   for (const write of runProgram(
-    new Program(given, { protocol: 2, principal: null, door: { host, proxies: false } }),
+    new Program(given, { protocol: 2, principal: null, listener: { host, proxies: false } }),
     state,
   ).writes) {
     if (write.type === 'delete') stored.delete(write.key)

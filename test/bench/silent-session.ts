@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { newSessionRequest } from '../../compare/load/peers/zookeeper-speaker.ts'
+import { newSessionRequest } from '../../compare/load/peers/zookeeper-driver.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'

@@ -95,5 +95,5 @@ say('3 coordinators, 3 servers, 8 clients', await costOfCalm(1))
 say(`the same, heartbeats ${WIDE_AREA_PACE} times slower`, await costOfCalm(WIDE_AREA_PACE))
 if (seeds > 0) {
   await costOfSeeds(WARM_FROM_SEED, WARM_SEEDS)
-  say(`${seeds} drawn seeds, faults on, judged`, await costOfSeeds(1, seeds), seeds)
+  say(`${seeds} drawn seeds, faults on, checked`, await costOfSeeds(1, seeds), seeds)
 }

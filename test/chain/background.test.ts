@@ -1,6 +1,6 @@
 /** Each step of background work has a budget in items and in bytes. The tests count what the store reads. */
 import { describe, expect, test } from 'vitest'
-import { graveOf, partsOf } from '../../protocol/collections.ts'
+import { partsOf, tombstoneOf } from '../../protocol/collections.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import { asChainId, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
@@ -14,7 +14,7 @@ const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
   for (let i = 0; i < members; i++) head.seed(`${partsOf(asKey(key), asSeq(1))}s1234${i}`, 0, value)
-  head.seed(graveOf(asKey(key), asSeq(1)))
+  head.seed(tombstoneOf(asKey(key), asSeq(1)))
 }
 
 describe.each([
@@ -38,12 +38,12 @@ describe.each([
     expectSmallSteps(head, () => head.store.keyCount === 0)
   })
 
-  test('of a dead collection are deleted in small steps, and its grave last', () => {
+  test('of a dead collection are deleted in small steps, and its tombstone last', () => {
     const head = new LoneHead({ limits })
     seedDeadSet(head, prefix, COUNT, value)
     expectSmallSteps(head, () => !head.store.hasParts)
     const deleted = head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))
-    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, graveOf(asKey(prefix), asSeq(1))])
+    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, tombstoneOf(asKey(prefix), asSeq(1))])
   })
 
   test('of slots that have moved are deleted in small steps', () => {
@@ -83,7 +83,7 @@ test('a dead collection is deleted behind many that are being copied from anothe
   seedDeadSet(head, own, 1)
   head.tick()
   expect(head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))).toHaveLength(2)
-  expect(head.has(graveOf(asKey(own), asSeq(1)))).toBe(false)
+  expect(head.has(tombstoneOf(asKey(own), asSeq(1)))).toBe(false)
 })
 
 test('idle client sessions are found and ended in small steps', () => {

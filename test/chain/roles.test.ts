@@ -67,7 +67,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   for (let i = 0; i < 5; i++) for (const link of world.busyLinks()) link.to.turn(world.take(link, 99))
   const self = { stranger: 3, joiner: 3, waiting: 3, head: 0, middle: 1, tail: 2, only: 0, retired: 1 }[role]
   if (role === 'retired') {
-    world.lapseLease(server(1))
+    world.expireLease(server(1))
     world.expireSession(server(1))
     world.tellSessionLost(server(1))
   }
@@ -173,7 +173,7 @@ function eventOf(
     case 'config-request':
       return message(above, { type, epoch: asEpoch(0) })
     case 'other':
-      return message(above, { type, epoch, body: new Uint8Array(3) })
+      return message(above, { type, epoch, payload: new Uint8Array(3) })
     // No move is under way.
     case 'slots-request':
       return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })

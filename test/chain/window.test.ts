@@ -194,14 +194,14 @@ const readBack = (reads: readonly (Versioned | null)[]): WriteResult => ({
   reads,
 })
 
-/** Encodes the bodies in which a server sends these messages, and decodes each at the other end. */
+/** Encodes the payloads in which a server sends these messages, and decodes each at the other end. */
 function carried(messages: readonly ChainMessage[]): ChainMessage[] {
   const arrived: ChainMessage[] = []
   const carrier: Carrier = {
     toServer: (_, items) => {
-      const body = encodeChainBatch(items)
-      expect(body.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
-      for (const { message } of decodeChainBatch(body)) arrived.push(message)
+      const payload = encodeChainBatch(items)
+      expect(payload.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
+      for (const { message } of decodeChainBatch(payload)) arrived.push(message)
     },
     toClient: () => true,
     flush: () => {},

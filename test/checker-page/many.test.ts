@@ -84,7 +84,7 @@ describe('what histories may hold', () => {
     const part = lectureCycle().parts[0]
     const undecided = partOf({
       operations: part?.operations ?? [],
-      judgement: 'unknown',
+      conclusion: 'unknown',
       reason: 'the search stopped after 10 s',
       longestPrefix: [0, 2],
     })

@@ -1,5 +1,5 @@
 import type { KvInput, KvOutput, ModelName, Operation } from '../../sim/checker/operations.ts'
-import type { Judgement, PartVerdict, Verdict } from '../../sim/checker/verdict.ts'
+import type { Conclusion, PartVerdict, Verdict } from '../../sim/checker/verdict.ts'
 
 /** `[process, input, output, call, return]`; without an output and a return, no answer came. */
 export type Row = readonly [string, unknown, unknown, number, number?]
@@ -23,7 +23,7 @@ export const found = (value: string | null, version?: number): KvOutput => ({
 
 interface PartShape {
   readonly name?: string
-  readonly judgement?: Judgement
+  readonly conclusion?: Conclusion
   readonly reason?: string | null
   readonly operations: readonly Operation[]
   readonly longestPrefix: readonly number[]
@@ -34,7 +34,7 @@ interface PartShape {
 export function partOf(shape: PartShape): PartVerdict {
   return {
     name: 'x',
-    judgement: 'linearizable',
+    conclusion: 'linearizable',
     reason: null,
     stateAfter: '',
     smallest: null,
@@ -44,9 +44,9 @@ export function partOf(shape: PartShape): PartVerdict {
 }
 
 export function verdictOf(model: ModelName, parts: readonly PartVerdict[]): Verdict {
-  const has = (judgement: Judgement) => parts.some((part) => part.judgement === judgement)
+  const has = (conclusion: Conclusion) => parts.some((part) => part.conclusion === conclusion)
   return {
-    judgement: has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable',
+    conclusion: has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable',
     model,
     operations: parts.reduce((sum, { operations }) => sum + operations.length, 0),
     parts,
@@ -80,7 +80,7 @@ export function lectureCycle(): Verdict {
   return verdictOf('key-value', [
     partOf({
       operations,
-      judgement: 'not-linearizable',
+      conclusion: 'not-linearizable',
       reason:
         'C3 saw x change from 2 to 1 and C4 saw it change from 1 to 2, but each value was written only once',
       longestPrefix: [0, 2, 3, 1, 5, 4],
@@ -145,7 +145,7 @@ function longPart(name: string, count: number, bad: boolean): PartVerdict {
   return partOf({
     name,
     operations,
-    judgement: 'not-linearizable',
+    conclusion: 'not-linearizable',
     reason: 'the last get returned a value that had been overwritten before it began',
     longestPrefix: operations.flatMap(({ id }) => (id < staleAt + 3 && id !== staleAt ? [id] : [])),
     smallest,
@@ -168,7 +168,7 @@ export function hostile(): Verdict {
   const parts = HOSTILE.map((text) =>
     partOf({
       name: text,
-      judgement: 'not-linearizable',
+      conclusion: 'not-linearizable',
       reason: text,
       stateAfter: text,
       operations: operationsOf([

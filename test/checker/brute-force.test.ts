@@ -9,7 +9,7 @@ import { type Call, callsOf, record } from './workload.ts'
 
 const twist = fc.option(fc.nat(20), { nil: null })
 const judge = (operations: readonly Operation[], partition: boolean) =>
-  check(operations, { model: 'transactions', partition }).judgement
+  check(operations, { model: 'transactions', partition }).conclusion
 
 /** Version conditions mean something only where versions are recorded. */
 const withoutVersions = (calls: readonly Call[]) =>
@@ -99,7 +99,7 @@ describe('explanations', () => {
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {
         const operations = record(withoutVersions(calls), { isVersioned: false, twist: changed })
         for (const part of check(operations, { model: 'key-value' }).parts) {
-          if (part.judgement !== 'not-linearizable') continue
+          if (part.conclusion !== 'not-linearizable') continue
           seen++
           const smallest = (part.smallest ?? []) as readonly Operation<KvInput, KvOutput>[]
           expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)

@@ -9,20 +9,20 @@ function judge(name: string) {
   const verdict = check(operations, { model, initial })
   const part = verdict.parts[0]
   if (part === undefined) throw new Error('no part')
-  return { ...part, judgement: verdict.judgement }
+  return { ...part, conclusion: verdict.conclusion }
 }
 
 describe('the histories of the MIT lecture on Raft', () => {
   test('1: the order is Wx1 Rx1 Wx2 Rx2', () => {
-    const { judgement, longestPrefix, stateAfter } = judge('lecture-1-linearizable')
-    expect(judgement).toBe('linearizable')
+    const { conclusion, longestPrefix, stateAfter } = judge('lecture-1-linearizable')
+    expect(conclusion).toBe('linearizable')
     expect(longestPrefix).toEqual([0, 3, 1, 2])
     expect(stateAfter).toBe('value "2"')
   })
 
   test('2: a cycle', () => {
-    const { judgement, reason, smallest } = judge('lecture-2-cycle')
-    expect(judgement).toBe('not-linearizable')
+    const { conclusion, reason, smallest } = judge('lecture-2-cycle')
+    expect(conclusion).toBe('not-linearizable')
     expect(reason).toBe(
       'read (process C1, 12 to 18) found 1, although read (process C1, 2 to 10) had found the newer 2 before',
     )
@@ -30,12 +30,12 @@ describe('the histories of the MIT lecture on Raft', () => {
   })
 
   test('3: a read of 2 and then of 1, because the two writes overlap', () => {
-    expect(judge('lecture-3-linearizable').judgement).toBe('linearizable')
+    expect(judge('lecture-3-linearizable').conclusion).toBe('linearizable')
   })
 
   test('4: two clients that see the two writes in different orders', () => {
-    const { judgement, reason } = judge('lecture-4-two-orders')
-    expect(judgement).toBe('not-linearizable')
+    const { conclusion, reason } = judge('lecture-4-two-orders')
+    expect(conclusion).toBe('not-linearizable')
     expect(reason).toContain('the other way round')
   })
 })

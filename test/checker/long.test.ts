@@ -49,7 +49,7 @@ test.each([
   ['right', null, 'linearizable'],
   ['wrong at the end', 4900, 'not-linearizable'],
 ] as const)('5,000 operations of ten clients on one key: %s', (_, wrongAt, expected) => {
-  const { judgement, parts } = check(longHistory(5000, wrongAt), { model: 'key-value' })
-  expect(judgement).toBe(expected)
+  const { conclusion, parts } = check(longHistory(5000, wrongAt), { model: 'key-value' })
+  expect(conclusion).toBe(expected)
   if (wrongAt !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)
 })

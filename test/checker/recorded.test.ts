@@ -16,7 +16,7 @@ function filesIn(folder: string): readonly string[] {
 
 function judge(path: string, options: { partition?: boolean } = {}) {
   const { operations, model, initial } = readHistory(readFileSync(`${FOLDER}${path}`, 'utf8'))
-  return check(operations, { model, initial, ...options }).judgement
+  return check(operations, { model, initial, ...options }).conclusion
 }
 
 describe('recorded by Jepsen: one register of etcd', () => {

@@ -170,8 +170,8 @@ describe.each([
 ] as const)('wrong stores, %s', (_, tell, isVersioned) => {
   test.each(WRONG)('$mistake', ({ story, says }) => {
     const alone = check(historyOf(story(tell)), { model: 'transactions' })
-    expect(alone.judgement).toBe('not-linearizable')
-    expect(alone.parts.find(({ judgement }) => judgement === 'not-linearizable')?.reason).toMatch(says)
+    expect(alone.conclusion).toBe('not-linearizable')
+    expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
     fc.assert(
       fc.property(noise, place, fc.boolean(), (calls, { at, stretch }, partition) => {
         const usable = isVersioned
@@ -180,8 +180,8 @@ describe.each([
         const others = record(usable, { isVersioned })
         const operations = amid(story(tell), others, at, stretch)
         const verdict = check(operations, { model: 'transactions', partition })
-        expect(verdict.judgement).toBe('not-linearizable')
-        const wrong = verdict.parts.find(({ judgement }) => judgement === 'not-linearizable')
+        expect(verdict.conclusion).toBe('not-linearizable')
+        const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
         expect(wrong?.smallest?.length).toBeLessThanOrEqual(story(tell).length)
       }),
       { numRuns: 40 },
@@ -197,7 +197,7 @@ describe('right stores with operations that stay open for long', () => {
           ({ input }) => isVersioned || !JSON.stringify(input).includes('"version"'),
         )
         const operations = record(usable, { isVersioned })
-        expect(check(operations, { model: 'transactions' }).judgement).toBe('linearizable')
+        expect(check(operations, { model: 'transactions' }).conclusion).toBe('linearizable')
       }),
       { numRuns: 300 },
     )
@@ -211,17 +211,17 @@ describe('right stores with operations that stay open for long', () => {
   ]
 
   test('a write takes effect long after its client gave up', () => {
-    expect(check(historyOf(late), { model: 'key-value' }).judgement).toBe('linearizable')
+    expect(check(historyOf(late), { model: 'key-value' }).conclusion).toBe('linearizable')
   })
 
   test('the first read that shows its version fixes it', () => {
     const again = op('d', 95, 96, get('k'), { found: { value: 'two', version: 8 } })
-    expect(check(historyOf([...late, again]), { model: 'key-value' }).judgement).toBe('not-linearizable')
+    expect(check(historyOf([...late, again]), { model: 'key-value' }).conclusion).toBe('not-linearizable')
   })
 
   test('its version is newer than that of any write before it', () => {
     const story = [...late.slice(0, 3), op('c', 90, 91, get('k'), { found: { value: 'two', version: 1 } })]
-    expect(check(historyOf(story), { model: 'key-value' }).judgement).toBe('not-linearizable')
+    expect(check(historyOf(story), { model: 'key-value' }).conclusion).toBe('not-linearizable')
   })
 })
 
@@ -238,9 +238,9 @@ describe('limits', () => {
   test('a key that is wrong is found beside one that would take for ever', () => {
     const [key, wrong] = ['z', { found: { value: 'never written' } }]
     const both = historyOf([...operations, op('s', 0, 1, get(key), wrong)])
-    const { judgement, parts } = check(both, { model: 'key-value', limits: { configurationsMax: 100_000 } })
-    expect(judgement).toBe('not-linearizable')
-    expect(parts.map((part) => part.judgement)).toEqual(['unknown', 'not-linearizable'])
+    const { conclusion, parts } = check(both, { model: 'key-value', limits: { configurationsMax: 100_000 } })
+    expect(conclusion).toBe('not-linearizable')
+    expect(parts.map((part) => part.conclusion)).toEqual(['unknown', 'not-linearizable'])
   })
 
   test('fifty appends at once that nobody reads take no longer than one', () => {
@@ -253,7 +253,7 @@ describe('limits', () => {
     ]
     const limits = { configurationsMax: 1000 }
     const judge = (last: ReturnType<typeof op>) =>
-      check(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).judgement
+      check(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).conclusion
     expect(judge(op('a', 105, 106, get('k'), { found: { value: 'x' } }))).toBe('linearizable')
   })
 
@@ -262,8 +262,8 @@ describe('limits', () => {
     ['memory', { cacheBytesMax: 100_000 }, /what is remembered/],
     ['time', { expired: () => true }, /time was over/],
   ] as const)('%s: unknown, and why', (_, limits, reason) => {
-    const { judgement, parts } = check(operations, { model: 'key-value', limits })
-    expect(judgement).toBe('unknown')
+    const { conclusion, parts } = check(operations, { model: 'key-value', limits })
+    expect(conclusion).toBe('unknown')
     expect(parts[0]?.reason).toMatch(reason)
     expect(parts[0]?.longestPrefix.length).toBeGreaterThan(0)
   })

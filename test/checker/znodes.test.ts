@@ -75,8 +75,8 @@ describe('right', () => {
         .parts.map(({ reason }) => reason)
         .filter((reason) => reason !== null),
     ).toEqual([])
-    expect(judge(story).judgement).toBe('linearizable')
-    expect(judge(story, false).judgement).toBe('linearizable')
+    expect(judge(story).conclusion).toBe('linearizable')
+    expect(judge(story, false).conclusion).toBe('linearizable')
   })
 })
 
@@ -178,11 +178,11 @@ describe('wrong', () => {
     ],
   ])('%s', (_, says, story) => {
     const verdict = judge(story)
-    expect(verdict.judgement).toBe('not-linearizable')
-    const wrong = verdict.parts.find(({ judgement }) => judgement === 'not-linearizable')
+    expect(verdict.conclusion).toBe('not-linearizable')
+    const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     expect(wrong?.reason).toMatch(says)
     expect(wrong?.smallest?.length).toBeGreaterThan(0)
-    expect(judge(story, false).judgement).toBe('not-linearizable')
+    expect(judge(story, false).conclusion).toBe('not-linearizable')
   })
 })
 

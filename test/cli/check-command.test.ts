@@ -36,7 +36,7 @@ test('standard input, and JSON', async () => {
   const { status, stdout } = await catenary(['check', '--json', '-'], { input: readFileSync(WRONG) })
   expect(JSON.parse(stdout)).toMatchObject({
     file: 'standard input',
-    judgement: 'not-linearizable',
+    conclusion: 'not-linearizable',
     parts: [{ name: 'all', operations: 4 }],
   })
   expect(status).toBe(1)
@@ -52,7 +52,7 @@ test('what is no history: status 2, and where it is broken', async () => {
 test.each([
   ['no file', ['check', 'no-such-file'], 'there is no such file'],
   ['a folder', ['check', tmpdir()], 'is a directory'],
-  ['another model', ['check', RIGHT, '--model', 'znodes'], 'cannot be judged as znodes'],
+  ['another model', ['check', RIGHT, '--model', 'znodes'], 'cannot be checked as znodes'],
   ['one page for two', ['check', RIGHT, WRONG, '--html', 'x.html'], '--html shows one history'],
   ['no time', ['check', RIGHT, '--timeout', 'soon'], '--timeout "soon"'],
   ['no files', ['check'], 'Something is missing'],

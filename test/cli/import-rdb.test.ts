@@ -29,7 +29,7 @@ beforeAll(async () => {
   const native = { cluster: 'catenary', onProtocolError: () => {} }
   solo = await startSoloServer({ native, chains: 2, proxies: true })
   redis = new Redis(real.port)
-  ours = new Redis(solo.door.port)
+  ours = new Redis(solo.listener.port)
   await redis.config('SET', 'repl-diskless-sync-delay', '0')
 })
 
@@ -109,7 +109,7 @@ test('the recipes of the docs move every type, database and time of expiry from 
 
   await occupy(ours)
   expect(await recipe('Moving from Redis')).toMatchObject({ status: 0 })
-  expect(await stateAt(solo.door.port)).toEqual(expected)
+  expect(await stateAt(solo.listener.port)).toEqual(expected)
 
   await redis.flushall()
   await ours.del('other')
@@ -146,7 +146,7 @@ describe('import', () => {
     expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...more].sort())
     expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} without a place`)
     expect(ended.status).toBe(1)
-    expect(await stateAt(solo.door.port)).toEqual(await stateAt(real.port))
+    expect(await stateAt(solo.listener.port)).toEqual(await stateAt(real.port))
   })
 
   test.each(['redis-8.8', 'valkey-9.1'])(
@@ -170,7 +170,7 @@ describe('import', () => {
       status: 0,
       stderr: expect.stringContaining('database 15: 1 not asked for'),
     })
-    const state = await stateAt(solo.door.port)
+    const state = await stateAt(solo.listener.port)
     expect(Object.keys(state).sort()).toEqual(['0 string', '1 ', '1 redis-db-2/list', '1 string'])
     expect([state['0 string']?.contents, state['1 string']?.contents]).toEqual([['stays'], ['of database 1']])
   })
@@ -202,10 +202,10 @@ describe('import', () => {
 
   test('stores nothing of a file whose last key is unknown, even though its checksum is right', async () => {
     const bytes = readFileSync(fixture('redis-8.8.rdb'))
-    const body = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
-    const ended = await runOn(Buffer.concat([body, new Crc64().add(body).bytes]))
+    const payload = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
+    const ended = await runOn(Buffer.concat([payload, new Crc64().add(payload).bytes]))
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('nothing was stored: type 99') })
-    expect(await stateAt(solo.door.port)).toEqual({})
+    expect(await stateAt(solo.listener.port)).toEqual({})
   })
 
   test('refuses an empty dump.rdb, as a failed transfer leaves it', async () => {

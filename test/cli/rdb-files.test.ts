@@ -30,8 +30,8 @@ const read = (bytes: Buffer): string[] =>
   })
 
 /** Makes a file without a checksum. */
-const fileOf = (header: string, body: readonly number[]) =>
-  Buffer.concat([Buffer.from(header), Buffer.from([...body, 0xff]), Buffer.alloc(8)])
+const fileOf = (header: string, payload: readonly number[]) =>
+  Buffer.concat([Buffer.from(header), Buffer.from([...payload, 0xff]), Buffer.alloc(8)])
 
 const STRING = [0, 1, 97, 1, 98]
 

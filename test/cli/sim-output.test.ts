@@ -27,7 +27,7 @@ test('a run that was shrunk is repeated with the faults that are left', () => {
 
 test('only faults that happened are listed, at their times in the trace', () => {
   const crash = (atMs: number) =>
-    ({ kind: 'crash', atMs, deed: { type: 'coordinator-outage', downMs: 5 } }) as const
+    ({ kind: 'crash', atMs, fault: { type: 'coordinator-outage', downMs: 5 } }) as const
   const plan = { actions: [crash(1_000), crash(2_000), crash(3_000)] } as never
   expect(faultLines({ plan, faultsDone: 1, faultsFromSeconds: 3.5 })).toEqual([
     '  faults: 1 (2 more were planned for after the failure)',
@@ -44,7 +44,7 @@ test('a failure has its virtual time, and long keys are cut', () => {
   expect(text.length).toBeLessThan(150)
 })
 
-test('keys that were not judged are counted, not shown as wrong', () => {
+test('keys that were not checked are counted, not shown as wrong', () => {
   const read = (id: number, key: string, value: string | null): Operation =>
     ({
       id,
@@ -57,7 +57,7 @@ test('keys that were not judged are counted, not shown as wrong', () => {
   const many = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
   const verdict = check([read(1, LONG_KEY, 'never written'), ...many], { model: 'key-value' })
   const text = verdictLines('file', verdict, null, 0).join('\n')
-  expect(text).toContain('1 other part: not judged, because another part is not linearizable')
+  expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')
   expect(text.length).toBeLessThan(1_000)
 })

@@ -253,24 +253,24 @@ function keysOfTwoChains(): [string, string] {
   return [inFirst ?? '', inSecond ?? '']
 }
 
-describe('one turn', () => {
-  test('requests of one turn share one body per server', async () => {
+describe('one iteration', () => {
+  test('requests of one iteration share one payload per server', async () => {
     const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
     await client.put('k', 'v')
-    const before = cluster.bodies
+    const before = cluster.payloads
     await Promise.all(Array.from({ length: 100 }, () => client.get('k')))
-    expect(cluster.bodies - before).toBe(1)
+    expect(cluster.payloads - before).toBe(1)
   })
 
   test('what would make too large a frame leaves in several', async () => {
     const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
     await client.put('k', 'v')
-    const before = cluster.bodies
+    const before = cluster.payloads
     const value = new Uint8Array(5 * 1024 * 1024)
     await Promise.all(Array.from({ length: 4 }, (_, i) => client.put(`k${i}`, value)))
-    expect(cluster.bodies - before).toBe(4)
+    expect(cluster.payloads - before).toBe(4)
   })
 })
 
@@ -318,11 +318,11 @@ describe('failures', () => {
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
-  test('a session that lapsed while idle is opened again', async () => {
+  test('a session that expired while idle is opened again', async () => {
     const { connect, cluster } = world()
     const client = await connect()
     await client.put('k', '1')
-    cluster.lapseSessions()
+    cluster.expireSessions()
     await Promise.all([client.put('k', '2'), client.increment('n')])
     expect((await client.get('k'))?.text()).toBe('2')
   })
@@ -379,7 +379,7 @@ describe('failures', () => {
     const client = await connect()
     await client.put('k', 'v')
     const stranger = network.open('n3', {
-      onBody: (from) => void stranger.send(from, Uint8Array.of(1, 2, 3)),
+      onPayload: (from) => void stranger.send(from, Uint8Array.of(1, 2, 3)),
       onDown: () => {},
     })
     for (let i = 0; i < 6; i++) expect((await client.get('k'))?.text()).toBe('v')

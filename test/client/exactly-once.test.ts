@@ -5,7 +5,7 @@ import { FakeCluster, fakeChain, fakeMap, type Intercept } from '../support/fake
 import { createMemoryNetwork } from '../support/memory-network.ts'
 
 /** A linear congruential generator: the same faults on every run. */
-function dice(seed: number): () => number {
+function rng(seed: number): () => number {
   let state = seed >>> 0
   return () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -14,7 +14,7 @@ function dice(seed: number): () => number {
 }
 
 /**
- * Definite refusals, after which the write may be tried again. A lapsed session is not among them, because it
+ * Definite refusals, after which the write may be tried again. An expired session is not among them, because it
  * leaves doubt for ever.
  */
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
@@ -38,7 +38,7 @@ function faulty(draw: () => number): Intercept {
 test.each([1, 2, 3, 4])(
   'every increment happens once and in its order, whatever is lost (seed %i)',
   async (seed) => {
-    const draw = dice(seed)
+    const draw = rng(seed)
     const network = createMemoryNetwork()
     const cluster = new FakeCluster(
       fakeMap([

@@ -1,5 +1,5 @@
 /** Watches beside a chain c1 that has given its slots to c0 at version 20. */
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch } from '../../client/watch.ts'
 import { StoreError } from '../../protocol/errors.ts'
@@ -27,7 +27,7 @@ function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
       endOf: (chain) => (chain === C1 && !snapshot ? GIVEN : null),
     },
     askChanges: async (chain, { after }) => {
-      await nextTurn()
+      await nextIteration()
       if (chain === C1) return { type: 'changes', changes: [], next: at(25) }
       if (after?.seq === 0)
         return { type: 'changes', changes: [], next: at(30), move: { chain: C1, upTo: GIVEN } }
@@ -42,7 +42,7 @@ function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
       at: asSeq(snapshot ? c1.pageAt : 0),
     }),
     readMembers: async function* () {},
-    pause: () => nextTurn(),
+    pause: () => nextIteration(),
   })
 }
 
@@ -70,7 +70,7 @@ test('a chain that a running watch first sees after a refusal is read from its f
     prefix: asKey(''),
     map,
     askChanges: async (chain, { after }) => {
-      await nextTurn()
+      await nextIteration()
       if (chain === C1) return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: at(31) }
       if (map.chains.length > 1) return { type: 'changes', changes: [], next: at(1) }
       map.chains = [C0, C1]
@@ -78,7 +78,7 @@ test('a chain that a running watch first sees after a refusal is read from its f
     },
     readPage: () => expect.fail('there is no snapshot'),
     readMembers: async function* () {},
-    pause: () => nextTurn(),
+    pause: () => nextIteration(),
   })
   onTestFinished(() => watch.close())
   expect((await watch.next()).value?.key).toBe('k')

@@ -8,7 +8,7 @@ import { enterBarrier } from '../../client/recipes/double-barrier.ts'
 import { acquireLock, acquireSimpleLock } from '../../client/recipes/lock.ts'
 import { dequeue, enqueue } from '../../client/recipes/queue.ts'
 import { guardQuota } from '../../coordinator/manager-process/quota-guard.ts'
-import { sessionBounds } from '../../coordinator/process/door-limits.ts'
+import { sessionBounds } from '../../coordinator/process/listener-limits.ts'
 import { negotiateTimeout } from '../../coordinator/znodes/session-clock.ts'
 import { addressIn } from '../../protocol/address.ts'
 import { treeAccess } from '../../runtime/security/tree-access.ts'
@@ -42,7 +42,7 @@ test(
           const { cluster } = test
           const leased = async () => {
             const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
-            return statuses.filter((status) => status?.replicas[0]?.leaseLives === true).length
+            return statuses.filter((status) => status?.replicas[0]?.isLeaseValid === true).length
           }
           const load = await ClusterLoad.start(test)
           await until('every lease lives', async () => (await leased()) === 3)

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { type Client, StoreError } from '../../client/index.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
 import { memberAt, until } from '../support/cluster.ts'
-import { ENDLESS_COUNT, HUGE_COUNT, rawBody } from '../support/raw-body.ts'
+import { ENDLESS_COUNT, HUGE_COUNT, rawPayload } from '../support/raw-payload.ts'
 import { besideLoad, bytes, put, read, Stranger, write } from './bad-input-stranger.ts'
 
 const MIB = 1024 * 1024
@@ -185,7 +185,7 @@ describe('numbers', () => {
       answeredBelow: asRequestNumber(1),
     }
     expect(await stranger.refusalOf(write(put('huge', 1), identity))).toMatch(
-      /^SESSION_LAPSED: client session \d+/,
+      /^SESSION_EXPIRED: client session \d+/,
     )
     const past = write({ type: 'expire', key: asKey('huge'), atWallMs: asMillis(1) })
     expect(await stranger.refusalOf(past)).toBe('not refused: write-reply')
@@ -213,7 +213,7 @@ describe('numbers', () => {
     const stranger = await strangerAtHead()
     await until('it is greeted', () => stranger.isGreeted)
     // A scan: client family, its kind, call, chain, strong, no token, prefix, after, limit.
-    stranger.body(rawBody(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
+    stranger.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
     await until('it is cut off', () => stranger.isClosed)
     await until('the log says so', () => linesOf().length > before)
     expect(linesOf().length).toBe(before + 1)

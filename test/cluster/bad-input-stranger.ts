@@ -34,8 +34,8 @@ export class Stranger {
     })
     this.socket.on('data', (chunk) => {
       splitter.push(chunk)
-      for (let body = splitter.next(); body !== null; body = splitter.next()) {
-        const batch = this.#greeted ? decodeBatch(body) : null
+      for (let payload = splitter.next(); payload !== null; payload = splitter.next()) {
+        const batch = this.#greeted ? decodeBatch(payload) : null
         if (batch?.type === 'server') this.replies.push(...batch.messages)
         this.#greeted = true
       }
@@ -48,12 +48,12 @@ export class Stranger {
     return this.#greeted
   }
 
-  body(body: Uint8Array): void {
-    this.socket.write(encodeFrame(body))
+  payload(payload: Uint8Array): void {
+    this.socket.write(encodeFrame(payload))
   }
 
   send(messages: readonly ClientMessage[]): void {
-    this.body(encodeClientBatch(messages))
+    this.payload(encodeClientBatch(messages))
   }
 
   async ask(message: (call: number) => ClientMessage): Promise<ServerMessage> {

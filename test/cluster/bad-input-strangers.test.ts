@@ -11,7 +11,7 @@ import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { encodeFrame } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { memberAt, membersOf, until } from '../support/cluster.ts'
-import { rawBody } from '../support/raw-body.ts'
+import { rawPayload } from '../support/raw-payload.ts'
 import {
   besideLoad,
   bytes,
@@ -105,7 +105,7 @@ describe('not our protocol', () => {
 
   test('mutated batches of a client', async () => {
     const { cluster } = world()
-    const body = encodeClientBatch([
+    const payload = encodeClientBatch([
       read({ type: 'get', keys: [asKey('mutated/1'), asKey('mutated/2')] })(1),
       write(put('mutated/3', 10))(2),
       read({ type: 'scan', prefix: asKey('mutated/'), after: asKey('a'), limit: 10 })(3),
@@ -117,14 +117,14 @@ describe('not our protocol', () => {
       })(4),
     ])
     for (let round = 0; round < 300; round++) {
-      const mutant = Uint8Array.from(body)
+      const mutant = Uint8Array.from(payload)
       for (const [place, byte] of [randomBytes(2), randomBytes(2)].map((pair) => [
         pair[0] ?? 0,
         pair[1] ?? 0,
       ]))
         mutant[(place ?? 0) % mutant.length] = byte ?? 0
       const stranger = new Stranger(cluster.port('n1'))
-      stranger.body(mutant)
+      stranger.payload(mutant)
       if (round % 50 === 0)
         await until('it is heard', () => stranger.isClosed || stranger.replies.length > 0, 5000).catch(
           () => {},
@@ -135,20 +135,20 @@ describe('not our protocol', () => {
     expect(await membersOf(cluster)).toHaveLength(3)
   })
 
-  test('bodies that are small on the wire and large in memory', async () => {
+  test('payloads that are small on the wire and large in memory', async () => {
     const { cluster } = world()
     const head = await memberAt(cluster, 'head')
     // A get of ten million empty keys; seventeen thousand requests for the map; appends of entries without
     // writes.
     const keys = Buffer.alloc(10 * MIB)
-    keys.set(rawBody(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 4))
-    const manyMessages = rawBody(1, Buffer.alloc(34_000, 5))
+    keys.set(rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 4))
+    const manyMessages = rawPayload(1, Buffer.alloc(34_000, 5))
     const entries = Buffer.alloc(10 * MIB)
-    entries.set(rawBody(3, 'c0', 0, 1, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 4))
-    for (const body of [keys, manyMessages, entries, Buffer.alloc(5 * MIB, 0x91)]) {
+    entries.set(rawPayload(3, 'c0', 0, 1, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 4))
+    for (const payload of [keys, manyMessages, entries, Buffer.alloc(5 * MIB, 0x91)]) {
       const stranger = new Stranger(cluster.port(head))
       await until('it is greeted', () => stranger.isGreeted)
-      stranger.body(body)
+      stranger.payload(payload)
       await until('it is cut off', () => stranger.isClosed)
     }
     expect(await memoryOf(head)).toBeLessThan(RESIDENT_MAX)
@@ -270,7 +270,7 @@ describe('our protocol, ill used', () => {
       for (const from of [...names, 'n9', 'client-1']) {
         const stranger = new Stranger(cluster.port(target), { from, listens: from !== 'client-1' })
         await until('it is greeted', () => stranger.isGreeted)
-        stranger.body(encodeChainBatch(items))
+        stranger.payload(encodeChainBatch(items))
         await sleep(20)
         stranger.end()
       }

@@ -106,8 +106,8 @@ describe('every method of the client on a real cluster', () => {
   })
 
   test('expiry: set with the value, kept, changed, cleared; an expired key is gone for every reader', async () => {
-    await client.put('lapses', 'soon', { expiresInMs: 400 })
-    expect((await client.get('lapses'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() - 60_000)
+    await client.put('expires', 'soon', { expiresInMs: 400 })
+    expect((await client.get('expires'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() - 60_000)
     const at = new Date(Date.now() + 3_600_000)
     await client.put('later', '1', { expiresAt: at })
     await client.put('later', '2', { keepExpiry: true })
@@ -118,12 +118,12 @@ describe('every method of the client on a real cluster', () => {
     expect((await client.get('later'))?.expiresAt).toBeNull()
     expect(await client.expire('later', { inMs: 1 })).toBe(true)
     expect(await client.expire('absent', { inMs: 1000 })).toBe(false)
-    for (const key of ['lapses', 'later']) {
+    for (const key of ['expires', 'later']) {
       await until(`${key} has expired`, async () => (await client.get(key)) === null)
       for (const readPolicy of ['tail', 'no-tail'] as const)
         expect(await client.get(key, { readPolicy })).toBeNull()
     }
-    expect((await client.put('lapses', 'anew', { ifAbsent: true })).applied).toBe(true)
+    expect((await client.put('expires', 'anew', { ifAbsent: true })).applied).toBe(true)
   })
 
   test('transactions: all or nothing, on one chain', async () => {

@@ -22,7 +22,7 @@ async function statuses({ cluster }: TestCluster): Promise<ServerStatus[]> {
 
 /** How many servers could answer a strong read by themselves. */
 const leases = async (test: TestCluster) =>
-  (await statuses(test)).filter(({ replicas }) => replicas[0]?.leaseLives).length
+  (await statuses(test)).filter(({ replicas }) => replicas[0]?.isLeaseValid).length
 
 const barriers = async (test: TestCluster) =>
   (await statuses(test)).reduce((sum, { replicas }) => sum + (replicas[0]?.counters.barrierReads ?? 0), 0)

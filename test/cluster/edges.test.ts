@@ -15,7 +15,7 @@ import { type Client, StoreError } from '../../client/index.ts'
 import { drainPath } from '../../runtime/cluster-znodes.ts'
 import { decodeItems } from '../../server/backup/format.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
-import { COMMANDS, casesOf, type Doors, PASSING } from '../support/edge-commands.ts'
+import { COMMANDS, casesOf, type Listeners, PASSING } from '../support/edge-commands.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
 const sha = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex')
@@ -52,7 +52,7 @@ async function throughTexts(client: Client, count: number): Promise<void> {
   watch.close()
 }
 
-async function tree(client: Doors['znodes']): Promise<string[]> {
+async function tree(client: Listeners['znodes']): Promise<string[]> {
   const all = await client.getChildren('/edges')
   const children = all.filter((name) => !name.endsWith(PASSING)).sort()
   return Promise.all(
@@ -67,13 +67,13 @@ const PATIENCE_MS = 300_000
 const LARGE_VALUES = 3
 
 /** What the cases did that they should not have done. */
-async function sendAll(doors: Doors): Promise<string[]> {
+async function sendAll(listeners: Listeners): Promise<string[]> {
   const wrong: string[] = []
   let large = 0
   for (const { name, taken, send, largeKey } of COMMANDS.flatMap(casesOf)) {
     try {
-      await send(doors)
-      if (largeKey !== null && ++large > LARGE_VALUES) await doors.client.delete(largeKey)
+      await send(listeners)
+      if (largeKey !== null && ++large > LARGE_VALUES) await listeners.client.delete(largeKey)
       if (!taken) wrong.push(`${name}: taken`)
     } catch (error) {
       // A request that is too long for the coordinators ends its connection, as ZooKeeper does it.
@@ -113,12 +113,12 @@ test(
           if (wire.closed) wire = await RedisWire.open(cluster.redisPort('n1'))
           return wire
         }
-        const doors: Doors = { client, redis, znodes: testing.coordinator() }
-        await doors.znodes.create('/edges', null)
-        expect(await sendAll(doors)).toEqual([])
+        const listeners: Listeners = { client, redis, znodes: testing.coordinator() }
+        await listeners.znodes.create('/edges', null)
+        expect(await sendAll(listeners)).toEqual([])
         wire.close()
 
-        const [before, treeBefore] = [await contents(client), await tree(doors.znodes)]
+        const [before, treeBefore] = [await contents(client), await tree(listeners.znodes)]
         const file = join(cluster.options.directory, 'first.backup')
         const backedUp = await backUp(testing, file)
         expect(backedUp).toHaveLength(before.length)
@@ -128,10 +128,10 @@ test(
         for (const process of cluster.processes) process.start()
         await cluster.untilWhole({ timeoutMs: PATIENCE_MS })
         expect(await contents(client)).toEqual(before)
-        expect(await tree(doors.znodes)).toEqual(treeBefore)
+        expect(await tree(listeners.znodes)).toEqual(treeBefore)
 
         const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-        await doors.znodes.ensurePath(drainPath(members[0] ?? ''))
+        await listeners.znodes.ensurePath(drainPath(members[0] ?? ''))
         await until(
           'a newcomer has taken the place of the head',
           async () => {

@@ -17,7 +17,7 @@ zk.start(timeout=WAIT)
 zk.ensure_path("/watched")
 for number in range(20):
     told = threading.Event()
-    # The event, its reply and the others leave in one turn of the member.
+    # The event, its reply and the others leave in one iteration of the member.
     children = zk.get_children_async("/watched", watch=lambda event: told.set())
     made = [zk.create_async(f"/watched/{number}-{part}") for part in range(number % 4 + 1)]
     children.get(timeout=WAIT)

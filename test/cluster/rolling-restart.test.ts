@@ -84,7 +84,7 @@ test(
       const [head = ''] = await membersOf(cluster)
       const metrics = (await page(cluster, head, '/metrics'))?.text
       expect(metrics).toMatch(
-        /catenary_request_seconds_count\{door="native",operation="increment",consistency=""\} \d/,
+        /catenary_request_seconds_count\{listener="native",operation="increment",consistency=""\} \d/,
       )
       expect(numberIn(metrics, 'catenary_lease_seconds')).toBeGreaterThan(0)
       expect(numberIn(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)

@@ -92,7 +92,7 @@ describe('a cluster with a secret', () => {
     expect(open).toEqual([])
   })
 
-  test('strangers see nothing of its tree, and little at its http doors', async () => {
+  test('strangers see nothing of its tree, and little at its http listeners', async () => {
     const { cluster } = testing
     const zk = coordinator({ servers: cluster.coordinatorAddresses })
     const codes = await Promise.all(

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { expect, test } from 'vitest'
-import { countLosses, type Ending, longestStandstill } from '../../compare/losses/marks.ts'
+import { countLosses, type Ending, longestStall } from '../../compare/losses/marks.ts'
 import { kazoo } from '../../compare/losses/python-clients.ts'
 import { lossCells } from '../../compare/losses/run-losses.ts'
 import { openSlowLinks } from '../../compare/losses/slow-links.ts'
@@ -27,15 +27,15 @@ test('what clients were told is compared with what is there', () => {
   expect(countLosses(ENDINGS, FOUND, false)).toEqual({ ...expected, doubled: null })
 })
 
-test('a standstill lasts from one answer to the next, or to the end of its span', () => {
+test('a stall lasts from one answer to the next, or to the end of its span', () => {
   const answers = [5, 100, 200, 900, 1000]
-  expect(longestStandstill(answers, 100, 1000)).toBe(700)
-  expect(longestStandstill(answers, 150, 400)).toBe(200)
-  expect(longestStandstill([], 0, 50)).toBe(50)
+  expect(longestStall(answers, 100, 1000)).toBe(700)
+  expect(longestStall(answers, 150, 400)).toBe(200)
+  expect(longestStall([], 0, 50)).toBe(50)
 })
 
-test('a row shows the median and the longest standstill', () => {
-  const row = { store: 'Store 1.0', library: 'client', kills: 3, standstillsMs: [5000, 1000, 2000] }
+test('a row shows the median and the longest stall', () => {
+  const row = { store: 'Store 1.0', library: 'client', kills: 3, stallsMs: [5000, 1000, 2000] }
   const cells = lossCells({ ...row, ...countLosses(ENDINGS, FOUND, false) })
   expect(cells).toEqual(['Store 1.0: client', '3', '1', 'does not show', '3 (1)', '2.0, 5.0 s'])
 })

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { connect } from 'nats'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { tokenOf } from '../../compare/load/peers/jetstream-speaker.ts'
-import { pathOf } from '../../compare/load/peers/zookeeper-speaker.ts'
+import { tokenOf } from '../../compare/load/peers/jetstream-driver.ts'
+import { pathOf } from '../../compare/load/peers/zookeeper-driver.ts'
 import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
 import type { System } from '../../compare/system.ts'
 import { etcd } from '../../compare/systems/etcd.ts'
@@ -87,7 +87,7 @@ export async function openReader(spec: TargetSpec): Promise<Reader> {
   }
 }
 
-/** Submits all in one turn; what `done` said of each. */
+/** Submits all in one iteration; what `done` said of each. */
 export function submitAll(target: Target, operations: readonly WireOperation[]): Promise<(string | null)[]> {
   const answers = operations.map(
     (operation) => new Promise<string | null>((resolve) => target.submit(operation, resolve)),

@@ -1,24 +1,24 @@
 import { createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { ByteQueue } from '../../compare/load/peers/byte-queue.ts'
-import type { Speaker, Wire } from '../../compare/load/peers/connection.ts'
-import { EtcdSpeaker } from '../../compare/load/peers/etcd-speaker.ts'
-import { JetStreamSpeaker, tokenOf } from '../../compare/load/peers/jetstream-speaker.ts'
+import type { Driver, Wire } from '../../compare/load/peers/connection.ts'
+import { EtcdDriver } from '../../compare/load/peers/etcd-driver.ts'
+import { JetStreamDriver, tokenOf } from '../../compare/load/peers/jetstream-driver.ts'
 import { openPeer } from '../../compare/load/peers/open-peer.ts'
-import { RedisSpeaker } from '../../compare/load/peers/redis-speaker.ts'
-import { pathOf, ZooKeeperSpeaker } from '../../compare/load/peers/zookeeper-speaker.ts'
+import { RedisDriver } from '../../compare/load/peers/redis-driver.ts'
+import { pathOf, ZooKeeperDriver } from '../../compare/load/peers/zookeeper-driver.ts'
 import type { WireOperation } from '../../compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
-/** A speaker without a socket: what it answered, and what it wrote. */
-function world(speakerOf: (wire: Wire) => Speaker) {
+/** A driver without a socket: what it answered, and what it wrote. */
+function world(driverOf: (wire: Wire) => Driver) {
   const out = new ByteQueue()
   const answers: string[] = []
   const operations: WireOperation[] = []
   let isReady = false
   let oldest = 0
   const answer = (call: number, error: string | null) => answers.push(`${call}: ${error ?? 'done'}`)
-  const speaker = speakerOf({
+  const driver = driverOf({
     out,
     ready: () => {
       isReady = true
@@ -30,15 +30,15 @@ function world(speakerOf: (wire: Wire) => Speaker) {
   })
   let rest = Buffer.alloc(0)
   return {
-    speaker,
+    driver,
     answers,
-    submit: (operation: WireOperation) => speaker.request(operations.push(operation) - 1, operation),
+    submit: (operation: WireOperation) => driver.request(operations.push(operation) - 1, operation),
     written: () => Buffer.from(out.take()),
     /** One byte at a time: nothing may count on where chunks end. */
     feed(bytes: Buffer) {
       for (const byte of bytes) {
         rest = Buffer.concat([rest, Buffer.of(byte)])
-        const next = speaker.take(rest, 0)
+        const next = driver.take(rest, 0)
         if (next !== -1) rest = rest.subarray(next)
       }
     },
@@ -51,7 +51,7 @@ const update = (key: string, value: string) => ({ type: 'update', key, value: by
 
 describe('redis', () => {
   test('replies in pieces, in order', () => {
-    const it = world((wire) => new RedisSpeaker(wire, 0))
+    const it = world((wire) => new RedisDriver(wire, 0))
     it.feed(Buffer.from('+PONG\r\n'))
     expect(it.isReady()).toBe(true)
     it.submit(read('a'))
@@ -66,7 +66,7 @@ describe('redis', () => {
   })
 
   test('a write counts once WAIT has told of enough replicas', () => {
-    const it = world((wire) => new RedisSpeaker(wire, 2))
+    const it = world((wire) => new RedisDriver(wire, 2))
     it.feed(Buffer.from('+PONG\r\n'))
     it.submit(update('a', '1'))
     it.submit(update('a', '2'))
@@ -78,7 +78,7 @@ describe('redis', () => {
 })
 
 describe('jetstream', () => {
-  const make = () => world((wire) => new JetStreamSpeaker(wire, { bucket: 'b', inbox: '_B.x' }))
+  const make = () => world((wire) => new JetStreamDriver(wire, { bucket: 'b', inbox: '_B.x' }))
 
   test('answers go by their subject, whatever their order', () => {
     const it = make()
@@ -145,7 +145,7 @@ describe('etcd', () => {
     frame(0, 0, stream, [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]),
     frame(1, 5, stream, [0x88]),
   ]
-  const make = () => world((wire) => new EtcdSpeaker(wire, { authority: 'h:1', serializable: false }))
+  const make = () => world((wire) => new EtcdDriver(wire, { authority: 'h:1', serializable: false }))
   /** Type, stream and length of each frame. */
   const frames = (written: Buffer) => {
     const found: [type: number | undefined, stream: number, length: number][] = []
@@ -194,7 +194,7 @@ describe('zookeeper', () => {
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
   test('sync and read are one operation; what is there is written all the same', () => {
-    const it = world((wire) => new ZooKeeperSpeaker(wire, true))
+    const it = world((wire) => new ZooKeeperDriver(wire, true))
     it.feed(packet(0, 30_000, 0, 1, 0))
     it.feed(reply(0, -110))
     expect(it.isReady()).toBe(true)
@@ -242,7 +242,7 @@ describe('a connection', () => {
       await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
       heard.length = 0
       await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
-      expect(heard).toHaveLength(1) // what is submitted in one turn leaves in one piece
+      expect(heard).toHaveLength(1) // what is submitted in one iteration leaves in one piece
     } finally {
       await target.close()
       server.close()

@@ -340,7 +340,7 @@ describe.each([
     await everywhere(subject, (store) => expect(names(all(store))).toEqual(['z']))
   })
 
-  test('sessions: opened, answered, forgotten up to what was answered, lapsed', async () => {
+  test('sessions: opened, answered, forgotten up to what was answered, expired', async () => {
     const subject = begin()
     const session = asSessionId(1)
     subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
@@ -367,7 +367,7 @@ describe.each([
       expect(store.session(session)).toEqual(expected)
       expect([store.sessionCount, store.sessionUse('ann/1').count]).toEqual([1, 1])
     })
-    subject.store.apply({ ...entry(5), sessions: { lapses: [session] } })
+    subject.store.apply({ ...entry(5), sessions: { expired: [session] } })
     await everywhere(subject, (store) =>
       expect([store.session(session), store.sessionCount, store.sessionUse('ann/1').count]).toEqual([
         null,
@@ -448,7 +448,7 @@ function step() {
           null,
           { opens: true },
           { opens: true, owner: 'ann/1' },
-          { lapses: [asSessionId(1), asSessionId(2)] },
+          { expired: [asSessionId(1), asSessionId(2)] },
         ),
       }),
     },

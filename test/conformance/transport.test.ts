@@ -37,23 +37,23 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
         [ears[0], 'n2'],
         [ears[1], 'n1'],
       ] as const) {
-        await ear.until(`${count} bodies`, () => ear.bodies.length >= count)
-        expect(ear.bodies.map(({ body }) => numberOf(body))).toEqual(inOrder)
-        expect(new Set(ear.bodies.map(({ from }) => from))).toEqual(new Set([peer]))
+        await ear.until(`${count} payloads`, () => ear.payloads.length >= count)
+        expect(ear.payloads.map(({ payload }) => numberOf(payload))).toEqual(inOrder)
+        expect(new Set(ear.payloads.map(({ from }) => from))).toEqual(new Set([peer]))
         expect(ear.downs).toEqual([])
       }
     })
 
-    test('carries bodies of 0 bytes, 1 byte, 64 KiB and 9 MiB between small ones', async () => {
+    test('carries payloads of 0 bytes, 1 byte, 64 KiB and 9 MiB between small ones', async () => {
       const [ears, nodes] = await openPair(fabric)
       const sizes = [0, 1, 64 * KIBIBYTE, 0, 9 * MEBIBYTE, 1, 9 * MEBIBYTE, 64 * KIBIBYTE + 1]
       for (const [index, size] of sizes.entries())
         expect(nodes[0].send('n2', patterned(size, index))).toBe(true)
-      await ears[1].until('all bodies', () => ears[1].bodies.length === sizes.length)
+      await ears[1].until('all payloads', () => ears[1].payloads.length === sizes.length)
       for (const [index, size] of sizes.entries()) {
-        const body = ears[1].bodies[index]?.body ?? new Uint8Array()
-        expect(body.length).toBe(size)
-        expect(Buffer.compare(body, patterned(size, index))).toBe(0)
+        const payload = ears[1].payloads[index]?.payload ?? new Uint8Array()
+        expect(payload.length).toBe(size)
+        expect(Buffer.compare(payload, patterned(size, index))).toBe(0)
       }
     })
 
@@ -63,11 +63,11 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       const n1 = await fabric.openServer('n1', server)
       const c1 = await fabric.openClient('client-1', client)
       for (let n = 0; n < 100; n++) c1.send('n1', numbered(n))
-      await server.until('100 requests', () => server.bodies.length === 100)
-      expect(server.bodies.every(({ from }) => from === 'client-1')).toBe(true)
+      await server.until('100 requests', () => server.payloads.length === 100)
+      expect(server.payloads.every(({ from }) => from === 'client-1')).toBe(true)
       for (let n = 0; n < 100; n++) expect(n1.send('client-1', numbered(n))).toBe(true)
-      await client.until('100 replies', () => client.bodies.length === 100)
-      expect(client.bodies.map(({ body }) => numberOf(body))).toEqual(
+      await client.until('100 replies', () => client.payloads.length === 100)
+      expect(client.payloads.map(({ payload }) => numberOf(payload))).toEqual(
         Array.from({ length: 100 }, (_, n) => n),
       )
     })
@@ -76,26 +76,26 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       const [ears, nodes] = await openPair(fabric)
       nodes[0].send('nobody', numbered(0))
       nodes[0].send('n2', numbered(1))
-      await ears[1].until('the other body', () => ears[1].bodies.length === 1)
-      expect(ears[1].bodies.map(({ body }) => numberOf(body))).toEqual([1])
+      await ears[1].until('the other payload', () => ears[1].payloads.length === 1)
+      expect(ears[1].payloads.map(({ payload }) => numberOf(payload))).toEqual([1])
     })
 
-    test('a body above the limit is refused, and the link goes on', async () => {
+    test('a payload above the limit is refused, and the link goes on', async () => {
       const [ears, nodes] = await openPair(fabric, { frameBytesMax: 1000 })
       expect(nodes[0].send('n2', new Uint8Array(1001))).toBe(false)
       expect(nodes[0].send('n2', new Uint8Array(1000))).toBe(true)
-      await ears[1].until('the legal body', () => ears[1].bodies.length === 1)
-      expect(ears[1].bodies[0]?.body.length).toBe(1000)
+      await ears[1].until('the legal payload', () => ears[1].payloads.length === 1)
+      expect(ears[1].payloads[0]?.payload.length).toBe(1000)
       expect(ears[0].downs).toEqual([])
     })
 
-    test('a body that its handler calls malformed breaks the link for a moment, and no more', async () => {
+    test('a payload that its handler calls malformed breaks the link for a moment, and no more', async () => {
       const ear = new Ear()
       const sender = await fabric.openServer('n1', new Ear())
       await fabric.openServer('n2', {
-        onBody: (from, body) => {
-          if (numberOf(body) === 13) throw new FrameError('thirteen')
-          ear.onBody(from, body)
+        onPayload: (from, payload) => {
+          if (numberOf(payload) === 13) throw new FrameError('thirteen')
+          ear.onPayload(from, payload)
         },
         onDown: (peer, reason) => ear.onDown(peer, reason),
         onProtocolError: (remote, reason) => ear.onProtocolError(remote, reason),
@@ -128,25 +128,25 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
         return {
           receiver,
           events: {
-            onBody: (from: string, body: Uint8Array) => {
-              heard.push(numberOf(body))
-              receiver.onBody(from, body)
+            onPayload: (from: string, payload: Uint8Array) => {
+              heard.push(numberOf(payload))
+              receiver.onPayload(from, payload)
             },
             onDown: receiver.onDown.bind(receiver),
           },
         }
       }
       let next = 0
-      let life = listen()
+      let incarnation = listen()
       for (let restart = 0; restart < 3; restart++) {
-        const peer = await fabric.openServer('n2', life.events)
-        const { receiver } = life
-        for (let round = 0; round < 2000 && receiver.bodies.length < 300; round++) {
+        const peer = await fabric.openServer('n2', incarnation.events)
+        const { receiver } = incarnation
+        for (let round = 0; round < 2000 && receiver.payloads.length < 300; round++) {
           for (let n = 0; n < 20; n++) sender.send('n2', numbered(next++))
           await turn()
-          if (receiver.bodies.length === 0) await pause(2) // its dial may be waiting
+          if (receiver.payloads.length === 0) await pause(2) // its dial may be waiting
         }
-        expect(receiver.bodies.length).toBeGreaterThanOrEqual(300)
+        expect(receiver.payloads.length).toBeGreaterThanOrEqual(300)
         const downs = ear.downs.length
         for (let n = 0; n < 1000; n++) sender.send('n2', numbered(next++))
         await peer.close()
@@ -156,7 +156,7 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
           await pause(10)
         }
         expect(ear.downs.length).toBeGreaterThan(downs)
-        life = listen()
+        incarnation = listen()
       }
       expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
       expect(ear.downs.every(({ peer }) => peer === 'n2')).toBe(true)
@@ -180,14 +180,14 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       await broken
       await ears[0].until('n1 hears of the break', () => ears[0].downs.some(({ peer }) => peer === 'n2'))
       await ears[1].until('n2 hears of the break', () => ears[1].downs.some(({ peer }) => peer === 'n1'))
-      const last = () => numberOf(ears[1].bodies.at(-1)?.body ?? numbered(0))
+      const last = () => numberOf(ears[1].payloads.at(-1)?.payload ?? numbered(0))
       const healed = next
       for (let n = 0; n < 500 && last() < healed; n++) {
         nodes[0].send('n2', numbered(next++))
         await pause(10)
       }
       expect(last()).toBeGreaterThanOrEqual(healed)
-      const heard = ears[1].bodies.map(({ body }) => numberOf(body)).filter((n) => n >= start)
+      const heard = ears[1].payloads.map(({ payload }) => numberOf(payload)).filter((n) => n >= start)
       expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
     })
 
@@ -205,12 +205,12 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       const [ears, nodes] = await openPair(fabric)
       await sendUntilHeard(nodes[0], 'n2', ears[1])
       await nodes[1].close()
-      const heard = ears[1].bodies.length
+      const heard = ears[1].payloads.length
       expect(nodes[1].send('n1', numbered(0))).toBe(false)
       nodes[0].send('n2', numbered(1))
       await turn()
       await pause(20)
-      expect(ears[1].bodies.length).toBe(heard)
+      expect(ears[1].payloads.length).toBe(heard)
       expect(ears[1].downs).toEqual([])
     })
   })
@@ -226,14 +226,14 @@ async function openPair(
   return [ears, [n1, n2]]
 }
 
-/** Sends until something arrives: after a break the first bodies may still be lost. */
+/** Sends until something arrives: after a break the first payloads may still be lost. */
 async function sendUntilHeard(transport: Transport, to: string, ear: Ear, number = 0): Promise<void> {
-  const before = ear.bodies.length
-  for (let n = 0; n < 500 && ear.bodies.length === before; n++) {
+  const before = ear.payloads.length
+  for (let n = 0; n < 500 && ear.payloads.length === before; n++) {
     transport.send(to, numbered(number))
     await pause(10)
   }
-  expect(ear.bodies.length).toBeGreaterThan(before)
+  expect(ear.payloads.length).toBeGreaterThan(before)
 }
 
 /** Sockets, listeners and timers of this process that keep it alive. */
@@ -244,9 +244,9 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 function patterned(size: number, seed: number): Uint8Array {
-  const body = new Uint8Array(size)
-  for (let at = 0; at < size; at++) body[at] = at * 31 + (at >>> 11) + seed
-  return body
+  const payload = new Uint8Array(size)
+  for (let at = 0; at < size; at++) payload[at] = at * 31 + (at >>> 11) + seed
+  return payload
 }
 
 conforms('memory', createMemoryFabric)

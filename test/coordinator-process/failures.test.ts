@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import type { CoordinatorOptions } from '../../coordinator/process/options.ts'
-import { decodeRecord, encodeRecordBody, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import { decodeRecord, encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { openWal } from '../../runtime/storage/wal/wal.ts'
@@ -193,7 +193,7 @@ test('a member that cannot read an entry of its log says which one, and takes no
     if (record?.type === 'entry') term = record.entry.term
   }
   const entry = { term: asTerm(term), index: asLogIndex(last + 1), command: new Uint8Array(8).fill(9) }
-  wal.append(RECORD_TYPES.entry, encodeRecordBody({ type: 'entry', entry }))
+  wal.append(RECORD_TYPES.entry, encodeRecordPayload({ type: 'entry', entry }))
   await wal.close()
   data.close()
   await ensemble.up(1)

@@ -118,7 +118,7 @@ describe('the log', () => {
 })
 
 describe('snapshot files', () => {
-  const text = (body: Uint8Array | undefined) => textOf(body)
+  const text = (payload: Uint8Array | undefined) => textOf(payload)
 
   test('the newest whole one is loaded, two are kept, and what a crash left is removed', async () => {
     const files = new SnapshotFiles(directory)
@@ -128,7 +128,7 @@ describe('snapshot files', () => {
     fs.writeFileSync(join(directory, 'half.tmp'), 'half')
     const again = new SnapshotFiles(directory)
     const loaded = again.load()
-    expect([loaded?.meta, text(loaded?.body)]).toEqual([metaOf(30), 'state at 30'])
+    expect([loaded?.meta, text(loaded?.payload)]).toEqual([metaOf(30), 'state at 30'])
     expect(fs.readdirSync(directory).length).toBe(2)
   })
 

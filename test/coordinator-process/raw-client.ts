@@ -112,9 +112,9 @@ export class RawClient {
   }
 
   #onPacket(packet: Uint8Array): void {
-    const { header, body } = readReply(packet)
+    const { header, body: payload } = readReply(packet)
     if (header.xid === XIDS.notification) {
-      const event = decodeNotification(body)
+      const event = decodeNotification(payload)
       this.events.push(event)
       this.arrivals.push(event)
       return
@@ -123,7 +123,7 @@ export class RawClient {
     if (next === undefined || next.xid !== header.xid)
       throw new Error(`reply ${header.xid}, awaited ${next?.xid}`)
     this.lastZxid = Math.max(this.lastZxid, header.zxid)
-    const response = header.err === 0 && next.type !== null ? decodeResponse(next.type, body) : null
+    const response = header.err === 0 && next.type !== null ? decodeResponse(next.type, payload) : null
     const reply: Reply = { ...header, response }
     this.arrivals.push(reply)
     next.resolve(reply)
@@ -140,12 +140,12 @@ export class RawClient {
   }
 
   /** Sends a packet of any content; answered as every request. */
-  sendRaw(xid: number, code: number, body: Uint8Array): Promise<Reply> {
-    const packet = Buffer.alloc(12 + body.length)
-    packet.writeInt32BE(8 + body.length, 0)
+  sendRaw(xid: number, code: number, payload: Uint8Array): Promise<Reply> {
+    const packet = Buffer.alloc(12 + payload.length)
+    packet.writeInt32BE(8 + payload.length, 0)
     packet.writeInt32BE(xid, 4)
     packet.writeInt32BE(code, 8)
-    packet.set(body, 12)
+    packet.set(payload, 12)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ xid, type: null, resolve, reject })
       this.#socket.write(packet)

@@ -41,8 +41,8 @@ test.each(['tcp', 'nats'])(
       const members = await membersOf(cluster)
       const spare = cluster.servers.find(({ name }) => !members.includes(name))?.name ?? ''
       await cluster.process(spare).kill()
-      const doors = [...members, 'coordinator-1'].map((name) => `127.0.0.1:${cluster.httpPort(name)}`)
-      const page = await openLiveView(['--connect', doors.join(','), '--transport', transport])
+      const listeners = [...members, 'coordinator-1'].map((name) => `127.0.0.1:${cluster.httpPort(name)}`)
+      const page = await openLiveView(['--connect', listeners.join(','), '--transport', transport])
       await page.getByRole('region', { name: /^server n., tail/ }).waitFor()
 
       cluster.process(spare).start()

@@ -13,7 +13,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['a write and a crash', { writes: 1, crashes: 1 }, 5_000],
   [
     'a read, a write and a server that is cut off (ARCHITECTURE §5)',
-    { writes: 1, reads: 1, lapses: 1 },
+    { writes: 1, reads: 1, partitions: 1 },
     15_000,
   ],
   ['a join', { joins: 1 }, 2_000],
@@ -21,7 +21,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
   [
     'a crash and a cut, which may leave no member with a session',
-    { members: 2, crashes: 1, lapses: 1, restarts: 1 },
+    { members: 2, crashes: 1, partitions: 1, restarts: 1 },
     1_000,
   ],
 ])('every order of %s', (_, scope, states) => {
@@ -59,9 +59,9 @@ test('two writes, a read, a crash and a join: every order, to a depth', () => {
 
 describe('what is merged', () => {
   test('behaves as if it were not: a history is as good as another with the same text', () => {
-    for (const scope of [{}, { lapses: 1, restarts: 2, hasty: 2 }, { snapshots: true, restarts: 1 }]) {
+    for (const scope of [{}, { partitions: 1, restarts: 2, hasty: 2 }, { snapshots: true, restarts: 1 }]) {
       const [a, b] = [new ChainModel(scope), new ChainModel(scope, null, unmerged)]
-      const options = { walks: 20, steps: 150, dice: new Rng(7) }
+      const options = { walks: 20, steps: 150, rng: new Rng(7) }
       expect(firstDifference(a, b, options)).toBeNull()
     }
   })

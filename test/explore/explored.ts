@@ -40,7 +40,7 @@ export function firstDifference(
   options: {
     readonly walks: number
     readonly steps: number
-    readonly dice: { below(count: number): number }
+    readonly rng: { below(count: number): number }
   },
 ): string | null {
   for (let walk = 0; walk < options.walks; walk++) {
@@ -49,7 +49,7 @@ export function firstDifference(
       const [x, y] = [a.actions(left), b.actions(right)]
       if (x.join() !== y.join())
         return `walk ${walk}, step ${step}: ${x.length} and ${y.length} things are possible`
-      const action = x[options.dice.below(x.length)]
+      const action = x[options.rng.below(x.length)]
       if (action === undefined) break
       const [said, truth]: [string[], string[]] = [[], []]
       a.act(left, action, said)

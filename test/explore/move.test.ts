@@ -10,7 +10,7 @@ test.each<[string, Partial<MoveScope>]>([
   ['a write is tried twice', ALONE],
   ['a read at the old chain races with a write at the new one', { ...ALONE, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
-  // This found that a head which had started again took a page that answered a question of its last life.
+  // This found that a head which had started again took a page that answered a question of its last incarnation.
   ['a chain has a power cut, and a question is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
 ])('OneOwner, ExactlyOnce: a slot moves, and %s', (_, scope) => {
   const search = explored(new MoveModel(scope), { statesMax: 200_000 })
@@ -22,5 +22,5 @@ test.each<[string, Partial<MoveScope>]>([
 test('states of a client that count as one behave alike', () => {
   const scope = { moves: 2, writes: 2, reads: 1, hasty: 1, everyOrder: true }
   const [merged, apart] = [new MoveModel(scope), new MoveModel(scope, unmerged)]
-  expect(firstDifference(merged, apart, { walks: 10, steps: 100, dice: new Rng(7) })).toBeNull()
+  expect(firstDifference(merged, apart, { walks: 10, steps: 100, rng: new Rng(7) })).toBeNull()
 })

@@ -28,5 +28,5 @@ test('two entries, a crash and two elections: every order, to a depth', () => {
 test('what is merged behaves as if it were not', () => {
   const scope: Partial<RaftScope> = { entries: 3, crashes: 3, campaigns: 6, heartbeats: 6 }
   const [a, b] = [new RaftModel(scope), new RaftModel(scope, null, unmerged)]
-  expect(firstDifference(a, b, { walks: 25, steps: 200, dice: new Rng(7) })).toBeNull()
+  expect(firstDifference(a, b, { walks: 25, steps: 200, rng: new Rng(7) })).toBeNull()
 })

@@ -1,4 +1,4 @@
-/** Makes frames that a client of the ZooKeeper door might send, and others that no client would. */
+/** Makes frames that a client of the ZooKeeper listener might send, and others that no client would. */
 import { type FieldType, JuteWriter, type Layout } from '../../protocol/zookeeper/jute.ts'
 import { MULTI_OPS } from '../../protocol/zookeeper/multi.ts'
 import { OPS, type OpName } from '../../protocol/zookeeper/ops.ts'
@@ -186,25 +186,25 @@ class FrameMaker {
 
   #changed(frame: Uint8Array): Uint8Array {
     const rng = this.#rng
-    let body: Uint8Array = frame.slice(4)
+    let payload: Uint8Array = frame.slice(4)
     const code = rng.fraction()
-    if (code < 0.02) putInt(body, 4, rng.pick(ODD_CODES))
-    else if (code < 0.1) putInt(body, 4, OPS[rng.pick(OP_NAMES)].code)
+    if (code < 0.02) putInt(payload, 4, rng.pick(ODD_CODES))
+    else if (code < 0.1) putInt(payload, 4, OPS[rng.pick(OP_NAMES)].code)
     for (let changes = rng.chance(0.7) ? 1 : rng.scale(2, 8); changes > 0; changes -= 1)
-      body = changedOnce(rng, body, { headerBytes: 8, numbers: INTS, other: this.#last })
-    const framed = new Uint8Array(4 + body.length)
-    framed.set(body, 4)
-    putInt(framed, 0, this.#lengthOf(body))
+      payload = changedOnce(rng, payload, { headerBytes: 8, numbers: INTS, other: this.#last })
+    const framed = new Uint8Array(4 + payload.length)
+    framed.set(payload, 4)
+    putInt(framed, 0, this.#lengthOf(payload))
     return framed
   }
 
   /** The length is rarely wrong, because a wrong one shifts everything behind it. */
-  #lengthOf(body: Uint8Array): number {
+  #lengthOf(payload: Uint8Array): number {
     const rng = this.#rng
-    if (rng.chance(0.997)) return body.length
+    if (rng.chance(0.997)) return payload.length
     return rng.chance(0.5)
       ? rng.pick([-1, -0x80000000, FRAME_BYTES_MAX + 1, 0x7fffffff])
-      : rng.between(0, body.length * 2)
+      : rng.between(0, payload.length * 2)
   }
 
   /** Makes the first packet of a connection. */

@@ -1,5 +1,5 @@
 /**
- * Opens hostile connections at a door, with a well-behaved client among them. No process may end, hang or
+ * Opens hostile connections at a listener, with a well-behaved client among them. No process may end, hang or
  * grow without bound. Wrong input closes its own connection, at the native and the peer port with the right
  * reason in the log. Nothing is left of the connections when they have gone.
  */
@@ -20,12 +20,12 @@ const SETTLE_MS = 20_000
 const SERVERS_OWN = 4
 const MEMORY_BYTES_MAX = 1024 * 1024 * 1024
 
-export type Doors = 'native' | 'http' | 'redis' | 'zookeeper'
+export type Listeners = 'native' | 'http' | 'redis' | 'zookeeper'
 
 interface FuzzOptions {
   readonly seed: number
   /** `native`: the native port and the peer port. */
-  readonly doors: Doors
+  readonly listeners: Listeners
   /** Number of changed inputs that must be sent. */
   readonly mutated: number
   /** Is told the counts now and then. */
@@ -58,7 +58,7 @@ interface MemoryLook {
 
 /** @throws {FuzzError} the message says what happened, and names the seed and the visit that repeat it. */
 export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzResult> {
-  const witness = await openWitness(target, options.doors)
+  const witness = await openWitness(target, options.listeners)
   try {
     return await new Run(target, options, witness).run()
   } finally {
@@ -142,15 +142,15 @@ class Run {
 
   async #visit(number: number): Promise<void> {
     const made = this.#make(number)
-    const { server, door, right, mutated, replayed, ending } = made
-    const { remote, closed } = await visit(made, this.#target.port(door, server), number)
+    const { server, listener, right, mutated, replayed, ending } = made
+    const { remote, closed } = await visit(made, this.#target.port(listener, server), number)
     this.#counts.right += right
     this.#counts.mutated += mutated
     this.#counts.replayed += replayed
     if (ending.type === 'refused') {
       this.#counts.refused++
       this.#expected.push({
-        server: door === 'peer' ? this.#target.coordinator : server,
+        server: listener === 'peer' ? this.#target.coordinator : server,
         remote,
         reason: ending.reason,
         number,
@@ -168,8 +168,8 @@ class Run {
     const sessions = this.#sessions
     const around = { cluster, server, coordinator, members, secured: credentials !== null, sessions }
     const maker = new VisitMaker(this.#rng, number, around)
-    const { doors } = this.#options
-    if (doors !== 'native') return maker.requests(doors)
+    const { listeners } = this.#options
+    if (listeners !== 'native') return maker.requests(listeners)
     const before = this.#before
     const made = maker.visit(before)
     // A visit is repeated at most once, because two connections of one name would replace each other.
@@ -213,7 +213,7 @@ class Run {
 
   /**
    * Checks that each line of a log is about a connection that had to be closed for that reason. Where all
-   * connections have a line, none may lack it. Visits at other doors do not know their reasons.
+   * connections have a line, none may lack it. Visits at other listeners do not know their reasons.
    */
   #lookAtReasons(): void {
     const { reasons, saysAll } = this.#target
@@ -231,7 +231,7 @@ class Run {
         )
       return false
     })
-    const wrong = this.#options.doors === 'native' ? reasons.untaken(2 * LINE_MS) : null
+    const wrong = this.#options.listeners === 'native' ? reasons.untaken(2 * LINE_MS) : null
     if (wrong !== null)
       throw new FuzzError(`${wrong.server} closed ${wrong.remote}, because "${wrong.reason}"`)
   }

@@ -82,9 +82,9 @@ class HostileClient {
     }
     if (ending.type !== 'answered' && ending.type !== 'replaced') return
     this.#replies.push(chunk)
-    for (let body = this.#replies.next(); body !== null; body = this.#replies.next()) {
+    for (let payload = this.#replies.next(); payload !== null; payload = this.#replies.next()) {
       if (!this.#greeted) this.#greeted = true
-      else if (decodeServerBatch(body).some(({ call }) => call === ending.call)) this.#end(false)
+      else if (decodeServerBatch(payload).some(({ call }) => call === ending.call)) this.#end(false)
     }
   }
 
@@ -108,7 +108,7 @@ class HostileClient {
     this.#isOver = true
     clearTimeout(this.#timer)
     this.#socket.destroy()
-    const { door, ending } = this.#visit
-    this.#reject(new FuzzError(`${door} port, ${this.#remote}, must end "${ending.type}": ${what}`))
+    const { listener, ending } = this.#visit
+    this.#reject(new FuzzError(`${listener} port, ${this.#remote}, must end "${ending.type}": ${what}`))
   }
 }

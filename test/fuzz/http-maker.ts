@@ -1,4 +1,4 @@
-/** Makes requests for the http door, most of them wrong. */
+/** Makes requests for the http listener, most of them wrong. */
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, type Requests, randomBytes } from './mutations.ts'
 

@@ -1,8 +1,8 @@
 /**
  * `node dist/test/fuzz/main.js --native 1000000 --http 100000 --redis 0 --zookeeper 0 --seed 1`: sends this
- * many changed, absurd and random inputs to each door of a cluster whose servers are processes of their own.
+ * many changed, absurd and random inputs to each listener of a cluster whose servers are processes of their own.
  * `--native` means the native port of two data servers and the peer port of their coordinator. `--secured`:
- * the cluster has a secret, and nobody without it gets a body through. The program ends with status 1 at the
+ * the cluster has a secret, and nobody without it gets a payload through. The program ends with status 1 at the
  * first thing that no client may cause.
  */
 import { randomBytes } from 'node:crypto'
@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util'
 import { type FuzzCounts, type FuzzResult, fuzz } from './fuzz.ts'
 import { megabytes, startProcessTarget } from './process-target.ts'
 
-const DOORS = ['native', 'http', 'redis', 'zookeeper'] as const
+const LISTENERS = ['native', 'http', 'redis', 'zookeeper'] as const
 const count = { type: 'string', default: '0' } as const
 
 const { values } = parseArgs({
@@ -21,7 +21,7 @@ const { values } = parseArgs({
   },
 })
 
-function numberOf(name: (typeof DOORS)[number] | 'seed'): number {
+function numberOf(name: (typeof LISTENERS)[number] | 'seed'): number {
   const number = Number(values[name])
   if (Number.isSafeInteger(number) && number >= 0) return number
   throw new Error(`--${name}: give a whole number, unlike ${values[name]}`)
@@ -35,10 +35,10 @@ function tellCounts(counts: FuzzCounts): void {
   )
 }
 
-function tell(door: string, result: FuzzResult): void {
+function tell(listener: string, result: FuzzResult): void {
   const { seconds, connections, mutated, witnessCalls, witnessMaxMs, memory } = result
   console.log(
-    `${door}, ${seconds.toFixed(0)} s, ${Math.round(mutated / seconds)} inputs/s, ${Math.round(connections / seconds)} connections/s:`,
+    `${listener}, ${seconds.toFixed(0)} s, ${Math.round(mutated / seconds)} inputs/s, ${Math.round(connections / seconds)} connections/s:`,
   )
   tellCounts(result)
   console.log(
@@ -53,10 +53,13 @@ function tell(door: string, result: FuzzResult): void {
 const secret = values.secured ? randomBytes(32).toString('base64url') : null
 const target = await startProcessTarget({ secret, servers: 2 })
 try {
-  for (const doors of DOORS) {
-    const mutated = numberOf(doors)
+  for (const listeners of LISTENERS) {
+    const mutated = numberOf(listeners)
     if (mutated > 0)
-      tell(doors, await fuzz(target, { seed: numberOf('seed'), doors, mutated, onProgress: tellCounts }))
+      tell(
+        listeners,
+        await fuzz(target, { seed: numberOf('seed'), listeners, mutated, onProgress: tellCounts }),
+      )
   }
 } finally {
   await target.close()

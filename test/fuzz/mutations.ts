@@ -19,27 +19,31 @@ interface Matter {
 }
 
 /** Makes one change. The given bytes may be overwritten. A longer or shorter result is a copy. */
-export function changedOnce(rng: Rng, body: Uint8Array, { headerBytes, numbers, other }: Matter): Uint8Array {
-  const at = rng.between(Math.min(headerBytes, body.length), body.length)
+export function changedOnce(
+  rng: Rng,
+  payload: Uint8Array,
+  { headerBytes, numbers, other }: Matter,
+): Uint8Array {
+  const at = rng.between(Math.min(headerBytes, payload.length), payload.length)
   switch (rng.below(8)) {
     case 0: // changes a bit
-      if (at < body.length) body[at] = (body[at] ?? 0) ^ (1 << rng.below(8))
-      return body
+      if (at < payload.length) payload[at] = (payload[at] ?? 0) ^ (1 << rng.below(8))
+      return payload
     case 1: // changes a byte
-      if (at < body.length) body[at] = rng.below(256)
-      return body
+      if (at < payload.length) payload[at] = rng.below(256)
+      return payload
     case 2: // changes a length, a count or another number
     case 3:
-      if (at + 4 <= body.length) putInt(body, at, rng.pick(numbers))
-      return body
+      if (at + 4 <= payload.length) putInt(payload, at, rng.pick(numbers))
+      return payload
     case 4: // cuts the bytes short, rarely inside the header
-      return body.slice(0, rng.chance(0.02) ? rng.below(headerBytes) : Math.max(headerBytes, at))
+      return payload.slice(0, rng.chance(0.02) ? rng.below(headerBytes) : Math.max(headerBytes, at))
     case 5: // appends something
-      return joined(body, randomBytes(rng, rng.scale(1, 64)))
+      return joined(payload, randomBytes(rng, rng.scale(1, 64)))
     case 6: // inserts a part of other bytes
-      return joined(body.slice(0, at), other.subarray(rng.below(other.length)), body.slice(at))
+      return joined(payload.slice(0, at), other.subarray(rng.below(other.length)), payload.slice(at))
     default: // repeats a part
-      return joined(body.slice(0, at), body.slice(rng.between(0, at)))
+      return joined(payload.slice(0, at), payload.slice(rng.between(0, at)))
   }
 }
 

@@ -10,7 +10,7 @@ import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
 import { ClosedReasons } from './closed-reasons.ts'
 import { FuzzError, heldBy, type Target } from './target.ts'
-import type { DoorName } from './visit-maker.ts'
+import type { ListenerName } from './visit-maker.ts'
 
 /** The program, beside this file in the build. */
 const ENTRY = fileURLToPath(new URL('../../cli/main.js', import.meta.url))
@@ -61,8 +61,8 @@ class ProcessTarget implements Target {
     return this.#cluster.clientServers
   }
 
-  port(door: DoorName, server: string): number {
-    switch (door) {
+  port(listener: ListenerName, server: string): number {
+    switch (listener) {
       case 'peer':
         return this.#cluster.peerPort(COORDINATOR)
       case 'zookeeper':

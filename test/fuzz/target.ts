@@ -1,6 +1,6 @@
 import type { Credentials } from '../../transport/node-scram.ts'
 import type { ClosedReasons } from './closed-reasons.ts'
-import type { DoorName } from './visit-maker.ts'
+import type { ListenerName } from './visit-maker.ts'
 
 /** A client has caused something that no client may cause. */
 export class FuzzError extends Error {}
@@ -13,7 +13,7 @@ export interface Target {
   /** Credentials of the members and the witness; null: none are needed. */
   readonly credentials: Credentials | null
   /** The port of a server, or one of the coordinator's. */
-  port(door: DoorName, server: string): number
+  port(listener: ListenerName, server: string): number
   /** Addresses for clients. */
   readonly addresses: readonly string[]
   readonly reasons: ClosedReasons

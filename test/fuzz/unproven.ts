@@ -4,8 +4,8 @@
  */
 import { encodeFrame } from '../../protocol/frame.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { BodyMaker } from './body-maker.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
+import type { PayloadMaker } from './payload-maker.ts'
 
 const NONCES = ['abcdefghijkl', 'x'.repeat(7), 'y'.repeat(129), 'a,b', '', '%'.repeat(20)]
 const NAMES = ['member', 'admin', 'default', '=2C', '=3D=', 'n=x', '', '__proto__', 'z'.repeat(700)]
@@ -20,21 +20,21 @@ const ascii = (text: string) => Uint8Array.from(text, (character) => character.c
  */
 export function unprovenFrames(
   rng: Rng,
-  bodies: BodyMaker,
+  payloads: PayloadMaker,
 ): { readonly frames: readonly Uint8Array[]; readonly mutated: number } {
   const how = rng.fraction()
-  const body = rng.pick([
-    () => bodies.client(),
-    () => bodies.changed(),
-    () => bodies.chain(),
-    () => bodies.bomb(),
+  const payload = rng.pick([
+    () => payloads.client(),
+    () => payloads.changed(),
+    () => payloads.chain(),
+    () => payloads.bomb(),
   ])()
-  if (how < 0.3) return { frames: [encodeFrame(body)], mutated: 1 }
-  if (how < 0.4) return { frames: [encodeFrame(bodies.noise())], mutated: 1 }
+  if (how < 0.3) return { frames: [encodeFrame(payload)], mutated: 1 }
+  if (how < 0.4) return { frames: [encodeFrame(payloads.noise())], mutated: 1 }
   const first = ascii(`${rng.pick(HEADERS)}n=${rng.pick(NAMES)},r=${rng.pick(NONCES)}`)
   const begun = rng.chance(0.5) ? first : spoilt(rng, first)
   const final = ascii(`c=${base64(rng)},r=${rng.pick(NONCES)},p=${base64(rng)}`)
-  const second = rng.pick([() => final, () => spoilt(rng, final), () => body, () => begun])()
+  const second = rng.pick([() => final, () => spoilt(rng, final), () => payload, () => begun])()
   return { frames: [encodeFrame(begun), encodeFrame(second)], mutated: 2 }
 }
 

@@ -5,17 +5,17 @@ import { CodecError } from '../../protocol/codec/fields.ts'
 import { encodeFrame, encodeHello, HELLO_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { BodyMaker } from './body-maker.ts'
 import { type KnownSession, rememberSession, zookeeperFrames } from './frame-maker.ts'
 import { httpRequests } from './http-maker.ts'
 import { joined, randomBytes } from './mutations.ts'
-import { PeerBodyMaker } from './peer-body-maker.ts'
+import { PayloadMaker } from './payload-maker.ts'
+import { PeerPayloadMaker } from './peer-payload-maker.ts'
 import { redisRequests } from './request-maker.ts'
 import { unprovenFrames } from './unproven.ts'
 
 export type { KnownSession }
 
-export type DoorName = 'native' | 'peer' | 'http' | 'redis' | 'zookeeper'
+export type ListenerName = 'native' | 'peer' | 'http' | 'redis' | 'zookeeper'
 
 /** The way in which a connection must end. */
 export type Ending =
@@ -29,14 +29,14 @@ export type Ending =
   | { readonly type: 'replaced'; readonly call: number }
   /**
    * The client sends no more, and the other side closes the connection. `hears` is given the first bytes of
-   * the answers. It returns false where they are none of this door.
+   * the answers. It returns false where they are none of this listener.
    */
   | { readonly type: 'over'; hears(first: Uint8Array): boolean }
   /** The client never reads an answer, and hangs up after a while. */
   | { readonly type: 'deaf' }
 
 export interface Visit {
-  readonly door: DoorName
+  readonly listener: ListenerName
   /** The server that it visits, unless it visits the peer port. */
   readonly server: string
   /** Pieces that are written one after the other, in turns of their own. */
@@ -63,7 +63,7 @@ interface Surroundings {
   readonly sessions: KnownSession[]
 }
 
-/** Requests of each door that closes its connections when no more come, and how its answers begin. */
+/** Requests of each listener that closes its connections when no more come, and how its answers begin. */
 const REQUESTS = {
   http: { make: httpRequests, answers: /^HTTP\/1\.1 / },
   redis: { make: redisRequests, answers: /^[-+:$*_#,(=%~>]/ },
@@ -74,11 +74,16 @@ const DEAF_SHARE = 0.04
 /** Numbers of fences begin here. No other request comes near them. */
 const FENCES = 2 ** 45
 const INPUTS_MAX = 30
-/** A changed body that is refused is replaced this many times by one that may get further. */
+/** A changed payload that is refused is replaced this many times by one that may get further. */
 const TRIES = 4
 const PEER_REASONS = new RegExp(
   [
-    ...['it is no member of this ensemble', 'it belongs to ensemble', 'not a msgpack body', 'after its end'],
+    ...[
+      'it is no member of this ensemble',
+      'it belongs to ensemble',
+      'not a msgpack payload',
+      'after its end',
+    ],
     ...['begins with a name', 'not a message of a coordinator', 'an array that long', 'arrays within arrays'],
     ...['a value of kind', 'cut short'],
   ].join('|'),
@@ -90,14 +95,14 @@ export class VisitMaker {
   readonly #rng: Rng
   readonly #number: number
   readonly #around: Surroundings
-  readonly #bodies: BodyMaker
+  readonly #payloads: PayloadMaker
 
-  /** Each visit has dice of its own, so that it can be repeated from the seed and its number. */
+  /** Each visit has rng of its own, so that it can be repeated from the seed and its number. */
   constructor(seed: Rng, number: number, around: Surroundings) {
     this.#rng = seed.fork(`visit ${number}`)
     this.#number = number
     this.#around = around
-    this.#bodies = new BodyMaker(this.#rng)
+    this.#payloads = new PayloadMaker(this.#rng)
   }
 
   /** Makes a visit at the native or the peer port. `before` is another visit that may be repeated. */
@@ -114,18 +119,18 @@ export class VisitMaker {
     return this.#around.secured ? this.#unproven() : this.#batches()
   }
 
-  /** Makes a visit at a door that answers requests, and closes the connection when no more come. */
-  requests(door: keyof typeof REQUESTS): Visit {
+  /** Makes a visit at a listener that answers requests, and closes the connection when no more come. */
+  requests(listener: keyof typeof REQUESTS): Visit {
     const { server, sessions } = this.#around
-    const { make, answers } = REQUESTS[door]
+    const { make, answers } = REQUESTS[listener]
     const { bytes, right, mutated } = make(this.#rng, sessions)
     const hears = (first: Uint8Array) => {
-      if (door === 'zookeeper') rememberSession(sessions, first)
+      if (listener === 'zookeeper') rememberSession(sessions, first)
       return answers.test(Buffer.from(first).toString('latin1'))
     }
     const ending: Ending =
-      door !== 'http' && this.#rng.chance(DEAF_SHARE) ? { type: 'deaf' } : { type: 'over', hears }
-    return { door, server, pieces: this.#inPieces(bytes), right, mutated, replayed: 0, ending }
+      listener !== 'http' && this.#rng.chance(DEAF_SHARE) ? { type: 'deaf' } : { type: 'over', hears }
+    return { listener, server, pieces: this.#inPieces(bytes), right, mutated, replayed: 0, ending }
   }
 
   get #fence(): number {
@@ -144,7 +149,7 @@ export class VisitMaker {
     return encodeFrame(encodeClientBatch([{ type: 'map-request', call: this.#fence }]))
   }
 
-  /** Sends right and wrong bodies in a row, up to the first that ends the connection. */
+  /** Sends right and wrong payloads in a row, up to the first that ends the connection. */
   #batches(): Visit {
     const rng = this.#rng
     // A server that can be dialled is not answered over the connection that it has dialled.
@@ -153,33 +158,34 @@ export class VisitMaker {
     let reason: RegExp | null = null
     for (let left = rng.between(1, INPUTS_MAX); left > 0; left--) {
       const right = rng.chance(0.1)
-      const body = right ? this.#bodies.client() : this.#hostileBody()
+      const payload = right ? this.#payloads.client() : this.#hostilePayload()
       counts[right ? 'right' : 'mutated']++
-      frames.push(encodeFrame(body))
-      reason = refusalOf(body)
+      frames.push(encodeFrame(payload))
+      reason = refusalOf(payload)
       if (reason !== null) break
     }
     if (reason === null) frames.push(this.#fenceFrame())
     const ending: Ending =
       reason === null ? { type: 'answered', call: this.#fence } : { type: 'refused', reason }
     const { server } = this.#around
-    return { door: 'native', server, pieces: this.#inPieces(joined(...frames)), ...counts, ending }
+    return { listener: 'native', server, pieces: this.#inPieces(joined(...frames)), ...counts, ending }
   }
 
-  /** Mostly makes bodies that can be decoded, because they reach the farthest. */
-  #hostileBody(): Uint8Array {
-    let body = this.#anyHostileBody()
-    for (let left = TRIES; left > 0 && refusalOf(body) !== null; left--) body = this.#anyHostileBody()
-    return body
+  /** Mostly makes payloads that can be decoded, because they reach the farthest. */
+  #hostilePayload(): Uint8Array {
+    let payload = this.#anyHostilePayload()
+    for (let left = TRIES; left > 0 && refusalOf(payload) !== null; left--)
+      payload = this.#anyHostilePayload()
+    return payload
   }
 
-  #anyHostileBody(): Uint8Array {
-    const bodies = this.#bodies
+  #anyHostilePayload(): Uint8Array {
+    const payloads = this.#payloads
     const how = this.#rng.fraction()
-    if (how < 0.72) return bodies.changed()
-    if (how < 0.9) return bodies.chain()
-    if (how < 0.93) return bodies.replies()
-    return how < 0.96 ? bodies.bomb() : bodies.noise()
+    if (how < 0.72) return payloads.changed()
+    if (how < 0.9) return payloads.chain()
+    if (how < 0.93) return payloads.replies()
+    return how < 0.96 ? payloads.bomb() : payloads.noise()
   }
 
   #wrongHello(): Visit {
@@ -232,8 +238,8 @@ export class VisitMaker {
   #inMembersName(): Visit {
     const rng = this.#rng
     const hello = this.#hello({ from: rng.pick(this.#around.members), listens: true })
-    const body = this.#bodies.fenced()
-    const pieces = [joined(hello, encodeFrame(body))]
+    const payload = this.#payloads.fenced()
+    const pieces = [joined(hello, encodeFrame(payload))]
     return this.#one(
       pieces,
       this.#around.secured ? { type: 'refused', reason: UNPROVEN } : { type: 'leaves' },
@@ -243,23 +249,23 @@ export class VisitMaker {
   /** Sends everything but a valid proof. */
   #unproven(): Visit {
     const rng = this.#rng
-    const door = rng.chance(0.15) ? 'peer' : 'native'
-    const to = door === 'peer' ? this.#around.coordinator : this.#around.server
+    const listener = rng.chance(0.15) ? 'peer' : 'native'
+    const to = listener === 'peer' ? this.#around.coordinator : this.#around.server
     if (rng.chance(0.1)) {
-      const pieces = [joined(this.#hello({ to, auth: 'none' }), encodeFrame(this.#bodies.client()))]
-      return { ...this.#one(pieces, { type: 'refused', reason: /^offers no proof/ }), door }
+      const pieces = [joined(this.#hello({ to, auth: 'none' }), encodeFrame(this.#payloads.client()))]
+      return { ...this.#one(pieces, { type: 'refused', reason: /^offers no proof/ }), listener }
     }
-    const { frames, mutated } = unprovenFrames(rng, this.#bodies)
+    const { frames, mutated } = unprovenFrames(rng, this.#payloads)
     const pieces = this.#inPieces(joined(this.#hello({ to }), ...frames))
-    return { ...this.#one(pieces, { type: 'refused', reason: UNPROVEN }), door, mutated }
+    return { ...this.#one(pieces, { type: 'refused', reason: UNPROVEN }), listener, mutated }
   }
 
   #peer(): Visit {
     const from = this.#rng.chance(0.9) ? `stranger-${this.#number}` : 'coordinator-77'
     const hello = this.#hello({ from, to: this.#around.coordinator, listens: false })
-    const body = encodeFrame(new PeerBodyMaker(this.#rng).body())
-    const pieces = this.#inPieces(joined(hello, body))
-    return { ...this.#one(pieces, { type: 'refused', reason: PEER_REASONS }), door: 'peer' }
+    const payload = encodeFrame(new PeerPayloadMaker(this.#rng).payload())
+    const pieces = this.#inPieces(joined(hello, payload))
+    return { ...this.#one(pieces, { type: 'refused', reason: PEER_REASONS }), listener: 'peer' }
   }
 
   /** Repeats another connection byte by byte. */
@@ -270,7 +276,7 @@ export class VisitMaker {
 
   #one(pieces: readonly Uint8Array[], ending: Ending): Visit {
     const counts = { pieces, right: 0, mutated: 1, replayed: 0 }
-    return { door: 'native', server: this.#around.server, ...counts, ending }
+    return { listener: 'native', server: this.#around.server, ...counts, ending }
   }
 
   #inPieces(bytes: Uint8Array): Uint8Array[] {
@@ -280,10 +286,10 @@ export class VisitMaker {
   }
 }
 
-/** The reason for which a server must close the connection that brings this body; null: it must not. */
-function refusalOf(body: Uint8Array): RegExp | null {
+/** The reason for which a server must close the connection that brings this payload; null: it must not. */
+function refusalOf(payload: Uint8Array): RegExp | null {
   try {
-    decodeRequests(body)
+    decodeRequests(payload)
     return null
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
@@ -295,7 +301,7 @@ const ascii = (text: string) => Uint8Array.from(text, (character) => character.c
 
 const cutFrame = (frame: Uint8Array, bytes: number) => encodeFrame(frame.subarray(4, 4 + bytes))
 
-/** The header of a frame of this length, without a body. */
+/** The header of a frame of this length, without a payload. */
 function numberedFrame(length: number): Uint8Array {
   const header = new Uint8Array(4)
   new DataView(header.buffer).setUint32(0, length)

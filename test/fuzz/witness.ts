@@ -1,5 +1,5 @@
 /**
- * Well-behaved clients of the attacked doors. Whatever others do, each of them reads what it has written.
+ * Well-behaved clients of the attacked listeners. Whatever others do, each of them reads what it has written.
  */
 import { connect as connectSocket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -143,7 +143,7 @@ class RedisWitness extends Witness {
     const value = `value-${++this.#number}`
     this.#socket.write(`SET {witness} ${value}\r\nGET {witness}\r\n`)
     const timer = setTimeout(
-      () => this.#socket.destroy(new FuzzError('the Redis door is silent')),
+      () => this.#socket.destroy(new FuzzError('the Redis listener is silent')),
       PATIENCE_MS,
     )
     let text = ''
@@ -199,13 +199,13 @@ class ZnodeWitness extends Witness {
   }
 }
 
-/** Opens the client that watches over the attack on a door. */
+/** Opens the client that watches over the attack on a listener. */
 export function openWitness(
   target: Target,
-  door: 'native' | 'http' | 'redis' | 'zookeeper',
+  listener: 'native' | 'http' | 'redis' | 'zookeeper',
 ): Promise<Witness> {
   const [server = ''] = target.servers
-  if (door === 'redis') return Promise.resolve(new RedisWitness(target.port(door, server)))
-  if (door === 'zookeeper') return ZnodeWitness.connect(target.port(door, server))
-  return NativeWitness.connect(target, door)
+  if (listener === 'redis') return Promise.resolve(new RedisWitness(target.port(listener, server)))
+  if (listener === 'zookeeper') return ZnodeWitness.connect(target.port(listener, server))
+  return NativeWitness.connect(target, listener)
 }

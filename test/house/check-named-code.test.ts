@@ -4,9 +4,9 @@ import { runScript, tree } from './tree.ts'
 test('a page that links a name to a file of code is told when that file no longer defines it', () => {
   const code = [
     'export function onWrite(a: number) {\n  gone(a)\n}',
-    'class Door {\n  #take(args: Args): boolean {\n    return false\n  }\n  readonly end = () => {}\n}',
+    'class Listener {\n  #take(args: Args): boolean {\n    return false\n  }\n  readonly end = () => {}\n}',
   ]
-  const page = ['onWrite', 'Door', '#take', 'end', 'gone', 'onWrit'].map(
+  const page = ['onWrite', 'Listener', '#take', 'end', 'gone', 'onWrit'].map(
     (name) => `[\`${name}\`](../chain/a.ts)`,
   )
   const root = tree({

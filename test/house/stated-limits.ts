@@ -55,7 +55,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'coordinator/znodes/tree.ts': ['its data and {ZNODE_BYTES} bytes'],
     'coordinator/znodes/watches.ts': ['its path and {WATCH_BYTES} bytes'],
     'protocol/zookeeper/frames.ts': ['at most {PACKET_BYTES_MOST}, the same'],
-    'coordinator/process/door-limits.ts': [
+    'coordinator/process/listener-limits.ts': [
       'sessions of the ensemble | {SESSIONS_MAX};',
       'after {SLOW_CLIENT_MS} s without progress',
       'ticks and at least {LONG_SESSION_MS} s',
@@ -95,7 +95,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'has registered for {quietMs} seconds',
     ],
     'coordinator/manager/placement.ts': ['mean is at least {WEIGHED_BYTES_MIN} MiB'],
-    'coordinator/process/door-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
+    'coordinator/process/listener-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
     'server/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
     'runtime/storage/disk-space.ts': [
       'less than {RESERVE_BYTES} MiB of free space',
@@ -160,7 +160,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
   'docs/SECURITY.md': {
     'chain/limits.ts': ['{resultBytesMax} GiB in each chain'],
     'protocol/limits.ts': [
-      'at most {BODY_ITEMS_MAX} items',
+      'at most {PAYLOAD_ITEMS_MAX} items',
       'at most {CLIENT_MESSAGES_MAX} requests, or {CHAIN_MESSAGES_MAX} messages of replicas',
       'may have {CONFIG_BYTES_MAX} KiB',
     ],

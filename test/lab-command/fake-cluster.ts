@@ -1,4 +1,4 @@
-/** Processes of a cluster as their http doors show them, without the processes. */
+/** Processes of a cluster as their http listeners show them, without the processes. */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
@@ -70,9 +70,9 @@ const name = 'catenary_request_seconds'
 export const requestMetrics = (operation: string, fast: number, slow: number) =>
   [
     `# TYPE ${name} histogram`,
-    `${name}_bucket{le="0.001",door="native",operation="${operation}",consistency="strong"} ${fast}`,
-    `${name}_bucket{le="0.01",door="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
-    `${name}_bucket{le="+Inf",door="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
-    `${name}_sum{door="native",operation="${operation}",consistency="strong"} 1`,
-    `${name}_count{door="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
+    `${name}_bucket{le="0.001",listener="native",operation="${operation}",consistency="strong"} ${fast}`,
+    `${name}_bucket{le="0.01",listener="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
+    `${name}_bucket{le="+Inf",listener="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
+    `${name}_sum{listener="native",operation="${operation}",consistency="strong"} 1`,
+    `${name}_count{listener="native",operation="${operation}",consistency="strong"} ${fast + slow}`,
   ].join('\n')

@@ -104,7 +104,10 @@ test('what travels on links, of two looks', () => {
   expect(flowsOf(null, now, chain)[0]?.entriesPerSecond).toBeNull()
   const queries = (later: LiveSnapshot) =>
     growth(before, later, { server: 'n1', chain }, ({ versionQueries }) => versionQueries)
-  expect([queries(now), queries(snapshot(3000, 50, 2))], 'another life counts anew').toEqual([50, null])
+  expect([queries(now), queries(snapshot(3000, 50, 2))], 'another incarnation counts anew').toEqual([
+    50,
+    null,
+  ])
 })
 
 test('numbers where there is little room', () => {

@@ -74,7 +74,7 @@ describe('the story', () => {
     ])
     expect(texts(server({ leaseMs: 0 }), server({}))).toEqual(['n1 has a lease'])
     expect(texts(server({}), server({ incarnation: 2 }))).toEqual([
-      'n1 begins another life, with another incarnation',
+      'n1 begins another incarnation, with another incarnation',
     ])
     expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
   })

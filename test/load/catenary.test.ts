@@ -35,7 +35,7 @@ async function startServer(
     return answer(message) ?? wentWell(message)
   }
   const { port, server } = await listenBare(
-    (send) => (body) => send(encodeFrame(encodeServerBatch(decodeClientBatch(body).map(reply)))),
+    (send) => (payload) => send(encodeFrame(encodeServerBatch(decodeClientBatch(payload).map(reply)))),
   )
   const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // nobody listens at the first
   const how = { transport: 'tcp', reads: 'spread', consistency: 'strong' } as const

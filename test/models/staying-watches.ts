@@ -60,9 +60,9 @@ export class WatchTranscript {
 }
 
 function read(packet: Uint8Array, asked: ReadonlyMap<number, Request>): Heard {
-  const { header, body } = readReply(packet)
+  const { header, body: payload } = readReply(packet)
   if (header.xid === XIDS.notification) {
-    const { type, path } = decodeNotification(body)
+    const { type, path } = decodeNotification(payload)
     return { type: 'event', what: `${type} ${path}` }
   }
   return { type: 'reply', request: asked.get(header.xid) ?? null, zxid: header.zxid, err: header.err }
@@ -75,11 +75,11 @@ function read(packet: Uint8Array, asked: ReadonlyMap<number, Request>): Heard {
  * @returns the number of checked events.
  * @throws an event is missing, superfluous, too early or out of order.
  */
-export function judgeTranscript(
+export function checkTranscript(
   connections: readonly (readonly Heard[])[],
   changes: readonly CommittedChange[],
 ): number {
-  let judged = 0
+  let checked = 0
   for (const connection of connections) {
     let watches: Watch[] = []
     let seen = 0
@@ -96,13 +96,13 @@ export function judgeTranscript(
         .flatMap((change) => eventsOf(change, watches))
       if (due.join() !== told.join())
         throw new Error(`up to ${zxid}, after ${seen}: told "${told.join()}", due "${due.join()}"`)
-      judged += due.length
+      checked += due.length
       told = []
       seen = zxid
       if (request !== null && err === 0) watches = [...watches, ...added(request)]
     }
   }
-  return judged
+  return checked
 }
 
 function added(request: Request): Watch[] {

@@ -73,7 +73,7 @@ describe('a run', () => {
   test('is the same again from its link, and from its scenario', async () => {
     const board = await story()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
-    expect(board.verdict).toMatchObject({ judgement: 'linearizable', violations: [] })
+    expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     const said = Board.fromLink(board.toLink())
     if ('error' in said) throw new Error(said.error)
     const again = await Board.open(said.options, said.actions, { untilMs: said.untilMs })
@@ -83,7 +83,7 @@ describe('a run', () => {
     const { failures } = await runScenario(board.toScenario())
     expect(failures).toEqual([])
     const seen = { verdict: board.verdict, hash: board.hash }
-    const expected = { judgement: null, violations: ['ReadUnderLease'], hash: null }
+    const expected = { conclusion: null, violations: ['ReadUnderLease'], hash: null }
     expect(missed(expected, seen)).toEqual(['broken promises: none, not ReadUnderLease'])
   })
 
@@ -111,12 +111,12 @@ describe('a run', () => {
     expect(board.isLive).toBe(true)
   })
 
-  test('with clients that do things by themselves is judged as it goes', async () => {
+  test('with clients that do things by themselves is checked as it goes', async () => {
     const board = await Board.open({ seed: 3, workload: true, clients: 3 })
     await board.runFor(4000)
     expect(board.view.clients.every(({ operations }) => operations.length > 2)).toBe(true)
     expect(board.verdict.operations).toBeGreaterThan(6)
-    expect(board.verdict.judgement).toBe('linearizable')
+    expect(board.verdict.conclusion).toBe('linearizable')
   })
 })
 
@@ -210,7 +210,7 @@ describe('what a visitor does', () => {
     const { atMs } = board.view
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)
-    expect(board.verdict).toMatchObject({ judgement: 'linearizable', violations: [] })
+    expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     const again = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
     expect(again.hash).toBe(board.hash)
   })

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Link } from '../../sim/kernel/connection.ts'
 import { Network } from '../../sim/kernel/network.ts'
-import type { ParcelDeed } from '../../sim/kernel/parcel.ts'
+import type { ParcelFault } from '../../sim/kernel/parcel.ts'
 import { type Kernel, SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Scheduler } from '../../sim/kernel/scheduler.ts'
@@ -35,11 +35,11 @@ class OneLink {
     const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(seed).fork(name)))
     if (a === undefined || b === undefined) throw new Error('two processes')
     for (const one of [a, b]) one.start(() => {})
-    this.network.listen(b, 'door', () => ({
-      onReceive: (body) => this.received.push(body as number),
+    this.network.listen(b, 'listener', () => ({
+      onReceive: (payload) => this.received.push(payload as number),
       onDown: () => {},
     }))
-    this.#link = this.network.dial(a, 'b', 'door', { onReceive: () => {}, onDown: () => {} })
+    this.#link = this.network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
   }
 
   get sent(): number {
@@ -51,12 +51,12 @@ class OneLink {
   }
 
   /** Does something to one of the messages on their way. */
-  do(which: number, deed: ParcelDeed): void {
+  do(which: number, fault: ParcelFault): void {
     const parcels = this.network.parcels()
     const parcel = parcels[which % Math.max(1, parcels.length)]
     if (parcel === undefined) return
-    if (this.network.byHand(parcel.id, deed) === null && deed.type === 'drop')
-      this.lost.add(parcel.body as number)
+    if (this.network.byHand(parcel.id, fault) === null && fault.type === 'drop')
+      this.lost.add(parcel.payload as number)
   }
 
   async pass(us: number): Promise<void> {
@@ -64,14 +64,14 @@ class OneLink {
   }
 }
 
-const deed: fc.Arbitrary<ParcelDeed> = fc.oneof(
+const fault: fc.Arbitrary<ParcelFault> = fc.oneof(
   fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
   fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
 )
 const step = fc.oneof(
   fc.record({ what: fc.constant('send' as const) }),
   fc.record({ what: fc.constantFrom('cut' as const, 'heal' as const) }),
-  fc.record({ what: fc.constant('deed' as const), which: fc.nat(20), deed }),
+  fc.record({ what: fc.constant('fault' as const), which: fc.nat(20), fault }),
 )
 
 test('by hand or not: nothing overtakes, nothing is doubled, and only what was dropped is lost', async () => {
@@ -84,7 +84,7 @@ test('by hand or not: nothing overtakes, nothing is doubled, and only what was d
         await link.pass(10_000)
         for (const [one, us] of steps) {
           if (one.what === 'send') link.send()
-          else if (one.what === 'deed') link.do(one.which, one.deed)
+          else if (one.what === 'fault') link.do(one.which, one.fault)
           else link.network[one.what]('a', 'b')
           await link.pass(us)
         }

@@ -35,7 +35,7 @@ function timed(rows: readonly (readonly [number, number, Action, boolean])[]): T
   })
 }
 
-const seen = { verdict: { judgement: 'linearizable', violations: [] }, hash: 'abc' } as const
+const seen = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'abc' } as const
 const verdict = { operations: 0, reason: null, culprits: [], ...seen.verdict }
 
 describe('links and scenarios', () => {

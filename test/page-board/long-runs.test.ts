@@ -43,5 +43,5 @@ test('thousands of messages on their way: the view stays small, and says how man
   expect(board.view.messages.some(({ held }) => held === 'connecting' || held === 'cut')).toBe(true)
   await board.runFor(12_000)
   expect(board.view.messagesHidden).toBe(0)
-  expect(board.verdict.judgement).toBe('linearizable')
+  expect(board.verdict.conclusion).toBe('linearizable')
 })

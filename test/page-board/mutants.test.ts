@@ -224,8 +224,8 @@ async function shown(name: MutantName): Promise<{ readonly seed: number; readonl
       () => true,
       () => false,
     )
-    const { judgement, violations } = stage.board.verdict
-    if (told && [judgement, violations[0]?.invariant].includes(shows)) return { seed, board: stage.board }
+    const { conclusion, violations } = stage.board.verdict
+    if (told && [conclusion, violations[0]?.invariant].includes(shows)) return { seed, board: stage.board }
   }
   throw new Error(`${shows} is not seen with any seed up to ${SEEDS}`)
 }
@@ -244,6 +244,6 @@ describe('a rule that is left out', () => {
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
       const right = new Stage(await Board.open({ ...options, seed }))
       await run(right)
-      expect(right.board.verdict).toMatchObject({ judgement: 'linearizable', violations: [] })
+      expect(right.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     })
 })

@@ -9,7 +9,7 @@ const LINES_MAX = 10_000
 
 /** Everything that must be seen again. Null: nothing is expected. */
 interface Expected {
-  readonly judgement: BoardVerdict['judgement'] | null
+  readonly conclusion: BoardVerdict['conclusion'] | null
   /** Names of broken promises, in order; `bug` for one without a name. */
   readonly violations: readonly string[] | null
   /** The hash of the run. It is valid only within one version of the code. */
@@ -33,15 +33,15 @@ export function parseScenario(text: string): Scenario | Wrong {
   }
   const recording = checkRecording(parser.options, parser.actions, parser.untilMs)
   if (isWrong(recording)) return recording
-  const { judgement, violations, hash } = parser
-  return { ...recording, expected: { judgement, violations, hash } }
+  const { conclusion, violations, hash } = parser
+  return { ...recording, expected: { conclusion, violations, hash } }
 }
 
 class Parser {
   readonly options: Record<string, unknown> = {}
   readonly actions: unknown[] = []
   untilMs = 0
-  judgement: Expected['judgement'] = null
+  conclusion: Expected['conclusion'] = null
   violations: readonly string[] | null = null
   hash: string | null = null
   #titled = false
@@ -81,13 +81,13 @@ class Parser {
   #expect([what, ...rest]: readonly string[]): string | null {
     const [first = ''] = rest
     if (
-      what === 'judgement' &&
+      what === 'conclusion' &&
       (first === 'linearizable' || first === 'not-linearizable' || first === 'unknown')
     )
-      this.judgement = first
+      this.conclusion = first
     else if (what === 'violations') this.violations = first === 'none' ? [] : rest
     else if (what === 'hash') this.hash = first
-    else return 'judgement, violations or a hash can be expected'
+    else return 'conclusion, violations or a hash can be expected'
     return null
   }
 }
@@ -106,9 +106,9 @@ export function missed(
   seen: { readonly verdict: BoardVerdict; readonly hash: string },
 ): string[] {
   const wrong: string[] = []
-  const { judgement, violations, hash } = expected
-  if (judgement !== null && judgement !== seen.verdict.judgement)
-    wrong.push(`the history is ${seen.verdict.judgement}, not ${judgement}`)
+  const { conclusion, violations, hash } = expected
+  if (conclusion !== null && conclusion !== seen.verdict.conclusion)
+    wrong.push(`the history is ${seen.verdict.conclusion}, not ${conclusion}`)
   const broken = violationsOf(seen.verdict)
   if (violations !== null && violations.join(' ') !== broken.join(' '))
     wrong.push(`broken promises: ${broken.join(' ') || 'none'}, not ${violations.join(' ') || 'none'}`)

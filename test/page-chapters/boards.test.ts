@@ -70,9 +70,9 @@ const boards = CHAPTERS.flatMap(({ id, scenarios }) =>
   ),
 )
 
-test.each(boards)('$name: the judge and the observer say what the chapter says', async ({ scenario }) => {
+test.each(boards)('$name: the checker and the observer say what the chapter says', async ({ scenario }) => {
   const { board } = await run(scenario)
-  expect(board.verdict.judgement).toBe(scenario.expect.verdict)
+  expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
   expect(board.verdict.violations.map(({ invariant }) => invariant)).toEqual(scenario.expect.violations ?? [])
   expect(board.actions).toHaveLength(scenario.actions.length)
 })

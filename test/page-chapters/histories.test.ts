@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { LINEARIZABILITY } from '../../learn/page/chapters/14-linearizability.ts'
-import { type Bar, dragged, judgeBars, operationsOfBars } from '../../learn/page/chapters/bars.ts'
+import { type Bar, checkBars, dragged, operationsOfBars } from '../../learn/page/chapters/bars.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 
 const EXAMPLES = join(import.meta.dirname, '..', '..', 'docs', 'examples')
@@ -24,15 +24,15 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
     expect(new Set(operations)).toEqual(new Set(example.operations))
   })
 
-  test('the judge says what the chapter says', () => {
-    expect(judgeBars(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
+  test('the checker says what the chapter says', () => {
+    expect(checkBars(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
   })
 
-  test('wherever a bar is dragged, the judge marks culprits, or a line through all bars that never goes back', () => {
+  test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
     for (const [moved, bar] of scenario.bars.entries())
       for (let by = -16; by <= 16; by += 8) {
         const bars = scenario.bars.with(moved, dragged(bar, 'whole', by))
-        const { isLinearizable, points, culprits } = judgeBars(bars)
+        const { isLinearizable, points, culprits } = checkBars(bars)
         const inside = bars.filter(({ from, to }, i) =>
           points.some(({ index, at }) => index === i && from <= at && at <= to),
         )
@@ -47,7 +47,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')
-  return judgeBars(scenario.bars.map((bar, i) => (i === 3 ? dragged(bar, 'whole', by) : bar))).isLinearizable
+  return checkBars(scenario.bars.map((bar, i) => (i === 3 ? dragged(bar, 'whole', by) : bar))).isLinearizable
 }
 
 test('what the chapter suggests to try', () => {

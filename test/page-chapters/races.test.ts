@@ -22,9 +22,9 @@ async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RAC
 }
 
 /** The figures that the reader can see of one protocol at a stop. */
-function sightOf(lane: Lane, nowMs: number) {
+function viewOf(lane: Lane, nowMs: number) {
   const { record, conditions } = lane
-  const { figures, members, busy, flying } = lane.sightAt(nowMs)
+  const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
   const isRecent = (kind: Request['kind']) => (request: Request) =>
@@ -165,9 +165,9 @@ test.each(RACES)(
       for (const [i, { atMs, text }] of stops.entries())
         for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
           if (names.split(' ').includes(protocol))
-            expect(sightOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
+            expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
       const operations = operationsOf(lane.cluster.history.events)
-      expect(check(operations, { model: 'key-value' }).judgement).toBe('linearizable')
+      expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
     }
     const advice = 'If the cores have changed, renew the stills: npx vitest run page-chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
@@ -202,7 +202,7 @@ function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
     const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, Math.round(tookMs)]))
     return {
       protocol: lane.protocol,
-      sights: stops.map(({ atMs }) => lane.sightAt(atMs)),
+      views: stops.map(({ atMs }) => lane.viewAt(atMs)),
       timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
     }
   })

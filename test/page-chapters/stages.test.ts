@@ -11,7 +11,7 @@ import { type StageFrame, turnsOf } from '../../learn/page/stage/frame.ts'
 import { lockWithHerd, lockWithoutHerd } from '../../learn/page/znode-stage/locks.ts'
 import { readyComesBack, readyWithoutWatch, readyWithWatch } from '../../learn/page/znode-stage/ready-file.ts'
 import { staleReads } from '../../learn/page/znode-stage/stale-reads.ts'
-import { judgeStage } from './judge.ts'
+import { checkStage } from './checker.ts'
 
 const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
@@ -36,8 +36,8 @@ const logOf = (frame: StageFrame, id: string) =>
 const captions = (frames: readonly StageFrame[]) => frames.map(({ caption }) => caption).join('\n')
 
 describe.each(stages)('$name', ({ frames, expect: expected }) => {
-  test('the judge says what the chapter says', () => {
-    expect(judgeStage(frames())?.judgement ?? null).toBe(expected)
+  test('the checker says what the chapter says', () => {
+    expect(checkStage(frames())?.conclusion ?? null).toBe(expected)
   })
 
   test('every frame has the same nodes, a caption, and arrows between them; twice the same', () => {

@@ -16,7 +16,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   const { board, stops } = await recordRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
-  expect(board.verdict.judgement).toBe(scenario.expect.verdict)
+  expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
   // The stops are visited backwards: a verdict of a later moment must not show at an earlier one.
   for (const { say, look, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)

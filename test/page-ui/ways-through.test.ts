@@ -65,7 +65,7 @@ test.each(SCENARIOS)('$name has one outcome, and every way meets every stop', as
   expect(runner.error).toBeNull()
   const [firstMs = 0, ...laterMs] = runner.told?.stops.map(({ atMs }) => atMs) ?? []
   const plain = await plainRun(scenario, runner.history.spanMs)
-  expect(plain.verdict.judgement).toBe(scenario.expect.verdict)
+  expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
   for (const [name, way] of Object.entries(WAYS)) {
     await runner.goTo(firstMs)
     for (const toMs of laterMs) {
@@ -87,7 +87,7 @@ test('a story that the visitor changes loses its stops, and no step passes its l
   while (runner.nowMs < scenario.untilMs) await runner.step()
   const done = runner.board?.actions.filter(({ action }) => action.type !== 'skew')
   expect(done).toMatchObject(scenario.actions)
-  expect(runner.board?.verdict.judgement).toBe('not-linearizable')
+  expect(runner.board?.verdict.conclusion).toBe('not-linearizable')
   // The changed run is not used again.
   await runner.loadTold(scenario, 0)
   expect(runner.board?.actions).toMatchObject(scenario.actions)

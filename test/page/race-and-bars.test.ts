@@ -8,7 +8,7 @@ const recorded = (page: Page) => page.locator('.lanes[aria-busy=false] .lane').f
 const shows = (page: Page, words: string) => page.locator('main').getByText(words).first().waitFor()
 const addressIs = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
-test('the judge answers while a bar is dragged, and after each key', async () => {
+test('the checker answers while a bar is dragged, and after each key', async () => {
   const page = await goTo('14/history-2')
   await shows(page, 'Decide first')
   await page.keyboard.press('PageDown')

@@ -12,7 +12,7 @@ export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)
 
 export type Answer = Parameters<Answers['reply']>[1]
 
-/** One life of a member. The test gets its answers, and says when a flush of its store may begin. */
+/** One incarnation of a member. The test gets its answers, and says when a flush of its store may begin. */
 export class Node {
   readonly name: ServerId
   readonly host: QuorumHost

@@ -26,7 +26,7 @@ const mutant =
   (Host: typeof QuorumHost, lease: boolean): MakeSimHost =>
   (process) =>
   (options) =>
-    new Host({ ...options, lease, rng: process.rng.fork(`quorum ${options.chain} ${process.life}`) })
+    new Host({ ...options, lease, rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`) })
 
 const failureOf = async (options: SimulationOptions) => (await simulate(options)).failure
 
@@ -71,14 +71,14 @@ describe('whole clusters of the other replications under faults', () => {
   })
 })
 
-describe('what the judge notices', () => {
+describe('what the checker notices', () => {
   test('nothing, where a restarted voter waits as long as a lease may last', {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(await noticed(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' }))).toBeNull()
   })
 
-  test('a voter that forgets its leader with its life', { timeout: TIMEOUT_MS }, async () => {
+  test('a voter that forgets its leader with its incarnation', { timeout: TIMEOUT_MS }, async () => {
     const makeHost = mutant(Disloyal, true)
     const kind = await noticed(10, (seed) => ({
       ...staleLeaderRun(seed),

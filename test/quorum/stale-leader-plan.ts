@@ -1,4 +1,4 @@
-import type { Deed, FaultAction, FaultPlan, Target } from '../../sim/faults/plan.ts'
+import type { Fault, FaultAction, FaultPlan, Target } from '../../sim/faults/plan.ts'
 import type { SimulationOptions } from '../../sim/simulate.ts'
 
 /**
@@ -16,7 +16,7 @@ export function staleLeaderRun(seed: number): SimulationOptions & { readonly pla
   const place = (role: 'head' | 'middle' | 'tail'): Target => ({ role, chain: 'c0' })
   const strikeMs = 2500 + ((seed * 173) % 400)
   const actions: FaultAction[] = []
-  const at = (atMs: number, kind: FaultAction['kind'], deed: Deed) => actions.push({ atMs, kind, deed })
+  const at = (atMs: number, kind: FaultAction['kind'], fault: Fault) => actions.push({ atMs, kind, fault })
   const [from, to] = [place('head'), place('tail')]
   at(1000, 'slow-link', { type: 'slow-link', from, to, factor: 1e6, forMs: strikeMs + 1500 })
   at(strikeMs, 'crash', { type: 'crash', targets: [place('middle')], downMs: [5] })
@@ -47,7 +47,7 @@ export function staleLeaderRun(seed: number): SimulationOptions & { readonly pla
       znodeClients: 0,
       pace: 1,
       echoShare: 1,
-      turnUs: 0,
+      iterationUs: 0,
       codec: false,
     },
   }

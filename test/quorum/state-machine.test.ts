@@ -89,12 +89,12 @@ describe('the state machine of a quorum', () => {
     expect(machine.write(by, { session, number: 1 })).toMatchObject({ code: 'BAD_ARGUMENT' })
   })
 
-  test('a session that lapsed is not taken up again', () => {
+  test('a session that expired is not taken up again', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
-    machine.apply({ type: 'lapse', sessions: [asSessionId(1)] })
+    machine.apply({ type: 'expire-sessions', sessions: [asSessionId(1)] })
     const answer = machine.write(put('a'), { session: asSessionId(1), number: 1 })
-    expect(answer).toMatchObject({ code: 'SESSION_LAPSED' })
+    expect(answer).toMatchObject({ code: 'SESSION_EXPIRED' })
     expect(machine.store.get(KEY)).toBeNull()
   })
 
@@ -113,7 +113,7 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.sessionCount).toBe(1)
   })
 
-  test('a key lapses by the time that the command brings, and goes with it', () => {
+  test('a key expires by the time that the command brings, and goes with it', () => {
     const machine = new Machine()
     machine.write(put('old', 2_000))
     const add: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }

@@ -42,7 +42,7 @@ describe('messages of Raft', () => {
       bytes: new Uint8Array(70_000).fill(7),
       done: true,
     },
-    { type: 'read-index-reply', term: asTerm(1), life: 2 ** 47, batch: 3, index: null },
+    { type: 'read-index-reply', term: asTerm(1), incarnation: 2 ** 47, batch: 3, index: null },
   ]
 
   test.each(messages)('$type passes through its bytes', (message) => {
@@ -51,14 +51,14 @@ describe('messages of Raft', () => {
 
   test.each([[bytes()], [bytes(9)], [bytes(5, 1, 3, 200, 1)], [bytes(3, 1)]])(
     'garbage %# is refused',
-    (body) => {
-      expect(() => decodeRaftMessage(body)).toThrow(CodecError)
+    (payload) => {
+      expect(() => decodeRaftMessage(payload)).toThrow(CodecError)
     },
   )
 
-  test('a body with something behind its message is refused', () => {
-    const body = encodeRaftMessage({ type: 'timeout-now', term: asTerm(1) })
-    expect(() => decodeRaftMessage(Uint8Array.from([...body, 0]))).toThrow(CodecError)
+  test('a payload with something behind its message is refused', () => {
+    const payload = encodeRaftMessage({ type: 'timeout-now', term: asTerm(1) })
+    expect(() => decodeRaftMessage(Uint8Array.from([...payload, 0]))).toThrow(CodecError)
   })
 })
 
@@ -101,7 +101,7 @@ describe('commands', () => {
       command: { type: 'open-session' },
     },
     { type: 'expire', wallMs: asMillis(5), keys: [asKey('a'), asKey('b')] },
-    { type: 'lapse', sessions: [asSessionId(1), asSessionId(2 ** 40)] },
+    { type: 'expire-sessions', sessions: [asSessionId(1), asSessionId(2 ** 40)] },
   ]
 
   test.each(commands)('$type passes through its bytes', (command) => {

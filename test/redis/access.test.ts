@@ -35,7 +35,7 @@ const access: Access = {
 
 let real: RealRedis
 let solo: SoloServer
-const open = () => RedisWire.open(solo.door.port)
+const open = () => RedisWire.open(solo.listener.port)
 
 async function openAs(user: string): Promise<RedisWire> {
   const wire = await open()
@@ -149,7 +149,7 @@ describe('the words of Redis 7 for who may not', () => {
       wire.close()
       return replies
     }
-    expect(await answers(solo.door.port, utf8('gehört'))).toEqual(await answers(real.port, 'geheim'))
+    expect(await answers(solo.listener.port, utf8('gehört'))).toEqual(await answers(real.port, 'geheim'))
     expect(await admin.ask('ACL', 'SETUSER', 'default', 'nopass')).toBe('+OK\r\n')
     admin.close()
   })

@@ -1,4 +1,4 @@
-/** What one client, and all of them together, may cost the Redis door. */
+/** What one client, and all of them together, may cost the Redis listener. */
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
@@ -17,8 +17,8 @@ async function start(bounds: Parameters<typeof startSoloServer>[0]): Promise<Sol
   return solo
 }
 
-function dial({ door }: SoloServer): { socket: Socket; closed: Promise<void> } {
-  const socket = connect(door.port, '127.0.0.1')
+function dial({ listener }: SoloServer): { socket: Socket; closed: Promise<void> } {
+  const socket = connect(listener.port, '127.0.0.1')
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
   return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve())) }
@@ -46,9 +46,9 @@ test('of those that do not read what they asked for, whoever has most of it has 
     socket.pause()
     socket.write('GET k\r\n'.repeat(20))
   }
-  // A socket that is not read does not hear that it was closed: the door says it.
+  // A socket that is not read does not hear that it was closed: the listener says it.
   while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
-  expect(solo.door.unread.total).toBeLessThanOrEqual(6 * MIB)
+  expect(solo.listener.unread.total).toBeLessThanOrEqual(6 * MIB)
   good.socket.write('GET k\r\n')
   expect((await answer(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
 })
@@ -101,7 +101,7 @@ describe('connections that never log in', () => {
     const late = dial(solo)
     await login(late)
     await ping(known)
-    expect(solo.door.sessionCount).toBe(4)
+    expect(solo.listener.sessionCount).toBe(4)
   })
 })
 
@@ -127,7 +127,7 @@ test('one user cannot take the connections of others', async () => {
   expect((await login('bob')).said).toBe('+OK\r\n')
   anns[0]?.socket.destroy()
   refused.socket.destroy()
-  while (solo.door.sessionCount > 3) await new Promise((resolve) => setTimeout(resolve, 5))
+  while (solo.listener.sessionCount > 3) await new Promise((resolve) => setTimeout(resolve, 5))
   expect((await login('ann')).said).toBe('+OK\r\n')
 })
 
@@ -164,9 +164,9 @@ test('what replies hold in all connections together has a bound, which a transac
   expect(await execute(3, 60)).toMatch(
     /^-OOM the replies of all clients together have more than 3145728 bytes/,
   )
-  await vi.waitFor(() => expect(solo.door.heldReplies.bytes).toBe(0))
+  await vi.waitFor(() => expect(solo.listener.heldReplies.bytes).toBe(0))
   expect(await execute(1, MIB)).toMatch(/^\*1\r\n\$1048576\r\n/)
-  await vi.waitFor(() => expect(solo.door.heldReplies.bytes).toBe(0))
+  await vi.waitFor(() => expect(solo.listener.heldReplies.bytes).toBe(0))
 })
 
 test('a client may send a whole pipeline before it reads the first reply', async () => {
@@ -177,7 +177,7 @@ test('a client may send a whole pipeline before it reads the first reply', async
   expect(await answer(socket, 5)).toBe('+OK\r\n')
   socket.pause()
   const [round, rounds] = ['*2\r\n$3\r\nGET\r\n$1\r\nk\r\n'.repeat(50_000), 16]
-  // As a blocking client does it: all of it has to be taken by the door.
+  // As a blocking client does it: all of it has to be taken by the listener.
   for (let i = 0; i < rounds; i++)
     await new Promise<void>((resolve, reject) =>
       socket.write(round, (error) => (error ? reject(error) : resolve())),

@@ -26,7 +26,7 @@ test('a replication protocol without a change feed does not promise keyspace eve
   const other = await startSoloServer({
     protocol: { replication: 'primary-backup', makeHost: (options) => new PrimaryBackupHost(options) },
   })
-  const wire = await RedisWire.open(other.door.port)
+  const wire = await RedisWire.open(other.listener.port)
   expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')).toMatch(
     /^-ERR .* no keyspace events/,
   )
@@ -36,31 +36,31 @@ test('a replication protocol without a change feed does not promise keyspace eve
   expect(other.bugs).toEqual([])
 })
 
-const open = () => RedisWire.open(solo.door.port)
+const open = () => RedisWire.open(solo.listener.port)
 const words = (reply: string) => reply.split('\r\n').filter((line) => !/^[*$>:]|^$/.test(line))
 
 describe('channels', () => {
   test('a message reaches those who are subscribed, by name and by pattern', async () => {
-    const [one, other, speaker] = await Promise.all([open(), open(), open()])
+    const [one, other, driver] = await Promise.all([open(), open(), open()])
     await one.ask('SUBSCRIBE', 'news')
     await other.ask('PSUBSCRIBE', 'n[ae]*')
-    expect(await speaker.ask('PUBLISH', 'news', 'hello')).toBe(':2\r\n')
+    expect(await driver.ask('PUBLISH', 'news', 'hello')).toBe(':2\r\n')
     expect(words(await one.reply())).toEqual(['message', 'news', 'hello'])
     expect(words(await other.reply())).toEqual(['pmessage', 'n[ae]*', 'news', 'hello'])
     one.close()
-    expect(await speaker.ask('PUBLISH', 'nothing', 'x')).toBe(':0\r\n')
+    expect(await driver.ask('PUBLISH', 'nothing', 'x')).toBe(':0\r\n')
     other.close()
-    speaker.close()
+    driver.close()
   })
 
   test('what another server publishes is heard here', async () => {
     const one = await open()
     await one.ask('SUBSCRIBE', '\xffnews')
     const told: Uint8Array[] = []
-    solo.door.store.tellOthers = (body) => void told.push(body)
-    solo.door.channels.publish(messageBytes('channels', '\xffnews', Buffer.from('one')))
+    solo.listener.store.tellOthers = (payload) => void told.push(payload)
+    solo.listener.channels.publish(messageBytes('channels', '\xffnews', Buffer.from('one')))
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
-    for (const body of told) solo.door.channels.onTold(body)
+    for (const payload of told) solo.listener.channels.onTold(payload)
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
     one.close()
   })
@@ -119,50 +119,50 @@ describe('messages of scripts', () => {
   const TELL = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'told', ARGV[1])"
 
   test('leave when the script has committed', async () => {
-    const [listener, speaker] = await Promise.all([open(), open()])
+    const [listener, driver] = await Promise.all([open(), open()])
     await listener.ask('PSUBSCRIBE', 'to*')
     const told = async () => words(await listener.reply()).at(-1)
-    expect(await speaker.ask('EVAL', TELL, '1', 'k', 'with a key')).toBe(':0\r\n')
+    expect(await driver.ask('EVAL', TELL, '1', 'k', 'with a key')).toBe(':0\r\n')
     expect(await told()).toBe('with a key')
-    expect(await speaker.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
+    expect(await driver.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
     expect(await told()).toBe('without')
     // What a script has done before an error stays done, as in Redis.
-    expect(await speaker.ask('EVAL', `${TELL.replace('return', '')} error('x')`, '1', 'k', 'first')).toMatch(
+    expect(await driver.ask('EVAL', `${TELL.replace('return', '')} error('x')`, '1', 'k', 'first')).toMatch(
       /^-/,
     )
     expect(await told()).toBe('first')
-    await speaker.ask('MULTI')
-    await speaker.ask('EVAL', TELL, '1', 'k', 'one')
-    await speaker.ask('EVAL', TELL, '1', 'k', 'two')
-    expect(await speaker.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
+    await driver.ask('MULTI')
+    await driver.ask('EVAL', TELL, '1', 'k', 'one')
+    await driver.ask('EVAL', TELL, '1', 'k', 'two')
+    expect(await driver.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
     expect([await told(), await told()]).toEqual(['one', 'two'])
-    for (const wire of [listener, speaker]) wire.close()
+    for (const wire of [listener, driver]) wire.close()
   })
 
   test('do not leave if the script has had no effect', async () => {
-    const [listener, speaker, other] = await Promise.all([open(), open(), open()])
+    const [listener, driver, other] = await Promise.all([open(), open(), open()])
     await listener.ask('SUBSCRIBE', 'told')
     const endless = `${TELL.replace('return', '')} while true do end`
-    expect(await speaker.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
+    expect(await driver.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
     const many = "for i = 1, 20000 do redis.call('PUBLISH', 'told', i) end"
-    expect(await speaker.ask('EVAL', many, '0')).toMatch(/^-ERR/)
-    await speaker.ask('WATCH', 'k')
+    expect(await driver.ask('EVAL', many, '0')).toMatch(/^-ERR/)
+    await driver.ask('WATCH', 'k')
     await other.ask('SET', 'k', 'changed')
-    await speaker.ask('MULTI')
-    await speaker.ask('EVAL', TELL, '1', 'k', 'not done')
-    expect(await speaker.ask('EXEC')).toBe('*-1\r\n')
-    await speaker.ask('EVAL', TELL, '1', 'k', 'done')
+    await driver.ask('MULTI')
+    await driver.ask('EVAL', TELL, '1', 'k', 'not done')
+    expect(await driver.ask('EXEC')).toBe('*-1\r\n')
+    await driver.ask('EVAL', TELL, '1', 'k', 'done')
     expect(words(await listener.reply()).at(-1)).toBe('done')
-    for (const wire of [listener, speaker, other]) wire.close()
+    for (const wire of [listener, driver, other]) wire.close()
   })
 
-  test('reach the door that has asked, also from the head of another server', () => {
+  test('reach the listener that has asked, also from the head of another server', () => {
     const args = Args.of(['EVAL', TELL, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
       const program = new Program([{ command: commandOf(args), args }], {
         protocol: 2,
         principal,
-        door: { host, proxies: false },
+        listener: { host, proxies: false },
       })
       const { type, keys, procedure } = program
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }

@@ -1,4 +1,4 @@
-/** Random commands on hashes, sets, sorted sets and lists: `redis-server` and the door answer the same. */
+/** Random commands on hashes, sets, sorted sets and lists: `redis-server` and the listener answer the same. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, replyEnd, startRealRedis } from '../support/redis-wire.ts'
@@ -169,7 +169,7 @@ test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 20_000 + 5_000 * 
     const requests = randomRequests(rng)
     const protocol = rng.pick(['2', '3'])
     const [ours, theirs] = await Promise.all(
-      [solo.door.port, real.port].map((port) => answers(port, requests, protocol)),
+      [solo.listener.port, real.port].map((port) => answers(port, requests, protocol)),
     )
     const different = theirs?.findIndex((reply, i) => reply !== ours?.[i]) ?? -1
     if (different < 0) continue
@@ -205,13 +205,13 @@ test('the greatest members of large sorted sets', async () => {
     }
   }
   const [ours, theirs] = await Promise.all(
-    [solo.door.port, real.port].map((port) => answers(port, requests, '2')),
+    [solo.listener.port, real.port].map((port) => answers(port, requests, '2')),
   )
   expect(ours).toEqual(theirs)
 })
 
 test('ZREMRANGEBYLEX deletes nothing outside its range, also where Redis does', async () => {
-  const wire = await RedisWire.open(solo.door.port)
+  const wire = await RedisWire.open(solo.listener.port)
   await wire.ask('ZADD', 'unequal', '1', 'm', '2', 'a', '3', 'n')
   expect(await wire.ask('ZREMRANGEBYLEX', 'unequal', '[m', '[n')).toBe(':2\r\n')
   expect(await wire.ask('ZRANGE', 'unequal', '0', '-1')).toBe('*1\r\n$1\r\na\r\n')
@@ -219,7 +219,7 @@ test('ZREMRANGEBYLEX deletes nothing outside its range, also where Redis does', 
 })
 
 test('random members are drawn fairly, and different ones if several are wanted', async () => {
-  const wire = await RedisWire.open(solo.door.port)
+  const wire = await RedisWire.open(solo.listener.port)
   const wordsOf = (reply: string) => Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, word = '']) => word)
   await wire.ask('DEL', 'few', 'many')
   await wire.ask('SADD', 'few', 'a', 'b', 'c', 'd', 'e')

@@ -13,7 +13,7 @@ afterEach(async () => {
 async function replica(chains = 1): Promise<RedisWire> {
   const solo = await startSoloServer({ proxies: true, chains })
   open.push(solo)
-  const wire = await RedisWire.open(solo.door.port)
+  const wire = await RedisWire.open(solo.listener.port)
   for (const key of KEYS) await wire.ask('SET', key, 'v')
   return wire
 }

@@ -1,4 +1,4 @@
-/** Databases of plain clients, at a door that answers for all chains: `redis://host/1`. */
+/** Databases of plain clients, at a listener that answers for all chains: `redis://host/1`. */
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
@@ -19,7 +19,7 @@ afterAll(async () => {
 })
 
 function connect(database: number): Redis {
-  const client = new Redis(`redis://127.0.0.1:${solo.door.port}/${database}`)
+  const client = new Redis(`redis://127.0.0.1:${solo.listener.port}/${database}`)
   open.push(client)
   return client
 }
@@ -78,7 +78,7 @@ test('what happens to keys is told of their own database', async () => {
 })
 
 test('no transaction spans databases, and there are as many as CONFIG GET says', async () => {
-  const wire = await RedisWire.open(solo.door.port)
+  const wire = await RedisWire.open(solo.listener.port)
   const ask = (line: string) => wire.ask(...line.split(' '))
   expect(await ask('SELECT 1')).toBe('+OK\r\n')
   expect(await ask('SELECT 16')).toBe('-ERR DB index is out of range\r\n')
@@ -88,7 +88,7 @@ test('no transaction spans databases, and there are as many as CONFIG GET says',
   for (const line of ['MULTI', 'SET b y', 'SELECT 2']) await ask(line)
   expect(await ask('EXEC')).toMatch(/^-EXECABORT/)
   wire.close()
-  const client = createClient({ url: `redis://127.0.0.1:${solo.door.port}/1` })
+  const client = createClient({ url: `redis://127.0.0.1:${solo.listener.port}/1` })
   await client.connect()
   expect(await client.get('b')).toBe('x')
   client.destroy()
@@ -122,5 +122,5 @@ test('a proxy describes itself as redis-server does without cluster mode', async
     wire.close()
     return answers
   }
-  expect(await answersAt(solo.door.port)).toEqual(await answersAt(real.port))
+  expect(await answersAt(solo.listener.port)).toEqual(await answersAt(real.port))
 })

@@ -1,4 +1,4 @@
-/** DUMP and RESTORE between this door and Redis, in both directions. */
+/** DUMP and RESTORE between this listener and Redis, in both directions. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -14,18 +14,18 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 let real: RealRedis
 let solo: SoloServer
 let redis: Redis
-let door: Redis
+let listener: Redis
 
 beforeAll(async () => {
   real = await startRealRedis({ cluster: false })
   solo = await startSoloServer()
   redis = new Redis(real.port)
-  door = new Redis(solo.door.port)
+  listener = new Redis(solo.listener.port)
 })
 
 afterAll(async () => {
   redis?.disconnect()
-  door?.disconnect()
+  listener?.disconnect()
   await real?.stop()
   await solo?.close()
   expect(solo.bugs).toEqual([])
@@ -92,8 +92,8 @@ async function expectSameAfterMove(from: Redis, to: Redis, key: string): Promise
 
 describe('keys move', () => {
   for (const [way, ends] of [
-    ['from Redis to here', () => [redis, door]],
-    ['from here to Redis', () => [door, redis]],
+    ['from Redis to here', () => [redis, listener]],
+    ['from here to Redis', () => [listener, redis]],
   ] as const) {
     test(`${way}: all types, small and large, with random contents`, async () => {
       const [from, to] = ends() as [Redis, Redis]
@@ -118,8 +118,8 @@ describe('keys move', () => {
 
   test('with large items in lists', async () => {
     await redis.rpush('large', 'a', 'x'.repeat(100_000), bytes(90_000), 'b')
-    await expectSameAfterMove(redis, door, 'large')
-    await expectSameAfterMove(door, redis, 'large')
+    await expectSameAfterMove(redis, listener, 'large')
+    await expectSameAfterMove(listener, redis, 'large')
   })
 })
 
@@ -128,31 +128,31 @@ describe('tools of Redis', () => {
     await redis.flushall()
     await redis.set('moved', 'x', 'EX', 100_000)
     await redis.hset('moved-hash', { a: '1' })
-    const to = ['127.0.0.1', solo.door.port, '', 0, 60_000] as const
+    const to = ['127.0.0.1', solo.listener.port, '', 0, 60_000] as const
     await redis.migrate(...to, 'KEYS', 'moved', 'moved-hash')
     expect(await redis.dbsize()).toBe(0)
-    expect(await door.pttl('moved')).toBeGreaterThan(0)
-    expect(await door.hgetall('moved-hash')).toEqual({ a: '1' })
+    expect(await listener.pttl('moved')).toBeGreaterThan(0)
+    expect(await listener.hgetall('moved-hash')).toEqual({ a: '1' })
     await redis.set('moved', 'y')
     await expect(redis.migrate(...to, 'KEYS', 'moved')).rejects.toThrow('BUSYKEY')
     expect(await redis.get('moved')).toBe('y')
   })
 
   test('redis-cli --cluster import copies everything', async () => {
-    for (const client of [redis, door]) await client.flushall()
+    for (const client of [redis, listener]) await client.flushall()
     for (const maker of makers(10)) await redis.call(...(maker.map(String) as [string, ...string[]]))
-    const [target, source] = [`127.0.0.1:${solo.door.port}`, `127.0.0.1:${real.port}`]
+    const [target, source] = [`127.0.0.1:${solo.listener.port}`, `127.0.0.1:${real.port}`]
     const options = ['--cluster', 'import', target, '--cluster-from', source, '--cluster-copy']
     await promisify(execFile)('redis-cli', options)
     for (const key of await redis.keys('*'))
-      expect(await contentsOf(door, key)).toEqual(await contentsOf(redis, key))
-    expect(await door.dbsize()).toBe(await redis.dbsize())
+      expect(await contentsOf(listener, key)).toEqual(await contentsOf(redis, key))
+    expect(await listener.dbsize()).toBe(await redis.dbsize())
   })
 })
 
 /** Completes a payload with version and checksum. */
-function sealed(body: Buffer | readonly number[], version = 10): Buffer {
-  const payload = Buffer.concat([Buffer.from(body), Buffer.from([version, 0])])
+function sealed(dumped: Buffer | readonly number[], version = 10): Buffer {
+  const payload = Buffer.concat([Buffer.from(dumped), Buffer.from([version, 0])])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
 
@@ -166,17 +166,17 @@ const string = (content: string | readonly number[]): number[] => {
 function ziplist(entries: readonly (readonly number[])[]): number[] {
   let before = 0
   let last = 10
-  const body: number[] = []
+  const dumped: number[] = []
   for (const entry of entries) {
-    last = 10 + body.length
-    body.push(before, ...entry)
+    last = 10 + dumped.length
+    dumped.push(before, ...entry)
     before = entry.length + 1
   }
   const head = Buffer.alloc(10)
-  head.writeUInt32LE(10 + body.length + 1, 0)
+  head.writeUInt32LE(10 + dumped.length + 1, 0)
   head.writeUInt32LE(last, 4)
   head.writeUInt16LE(entries.length, 8)
-  return [...head, ...body, 0xff]
+  return [...head, ...dumped, 0xff]
 }
 
 const LETTERS = [1, 97] // "a"
@@ -208,17 +208,17 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
 }
 
 describe('payloads', () => {
-  for (const [name, body] of Object.entries(OLD_FORMS)) {
+  for (const [name, dumped] of Object.entries(OLD_FORMS)) {
     test(`${name} is read as by Redis`, async () => {
-      for (const client of [redis, door]) await client.restore('old', 0, sealed(body, 6), 'REPLACE')
-      expect(await contentsOf(door, 'old')).toEqual(await contentsOf(redis, 'old'))
+      for (const client of [redis, listener]) await client.restore('old', 0, sealed(dumped, 6), 'REPLACE')
+      expect(await contentsOf(listener, 'old')).toEqual(await contentsOf(redis, 'old'))
     })
   }
 
   test('a listpack as a set, as Redis 7.2 writes it', async () => {
     const listpack = [11, 0, 0, 0, 2, 0, 0x81, 97, 2, 5, 1, 255]
-    await door.restore('new', 0, sealed([20, ...string(listpack)], 11), 'REPLACE')
-    expect(await contentsOf(door, 'new')).toEqual(['set', '5', 'a'])
+    await listener.restore('new', 0, sealed([20, ...string(listpack)], 11), 'REPLACE')
+    expect(await contentsOf(listener, 'new')).toEqual(['set', '5', 'a'])
   })
 
   test('what is cut, changed, empty or twice there is refused with the words of Redis', async () => {
@@ -230,15 +230,15 @@ describe('payloads', () => {
       ...[Buffer.alloc(0), good.subarray(0, 9), good.subarray(0, -1), good.subarray(1), changed],
       sealed(good.subarray(0, 8)),
       ...[[0], [0, 40, 97], [2, 0], [4, 0], [99, 1], [5, 9, 1, 97, 0], [0, 0xc3, 3, 20, 0, 97, 98]].map(
-        (body) => sealed(body),
+        (dumped) => sealed(dumped),
       ),
       sealed([2, 2, 1, 97, 1, 97]),
     ]
     const refusal = async (client: Redis, payload: Buffer) =>
       client.restore('refused', 0, payload).catch((error: Error) => error.message)
     for (const payload of payloads)
-      expect(await refusal(door, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
-    expect(await door.exists('refused')).toBe(0)
+      expect(await refusal(listener, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
+    expect(await listener.exists('refused')).toBe(0)
   })
 
   test('small payloads that would become large, or take long, are refused', async () => {
@@ -251,40 +251,40 @@ describe('payloads', () => {
     const texts = (count: number) =>
       Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
     expect(sizeOf(sealed(texts(3)))).toBe(3 * (unpacked + 1))
-    await expect(door.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
+    await expect(listener.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
     // Each of these is small enough. Together they unpack too much.
-    const transaction = door.multi()
+    const transaction = listener.multi()
     for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, sealed(texts(1)), 'REPLACE')
     await expect(transaction.exec()).rejects.toThrow('too much at once')
     const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
     const empty = [14, ...length(5001), ...parts, ...string(ziplist([LETTERS]))]
-    await expect(door.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
+    await expect(listener.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
   })
 
   test('what has no place here is named', async () => {
     await redis.xadd('stream', '*', 'a', 'b')
-    const restored = door.restore('stream', 0, await dumpOf(redis, 'stream'))
+    const restored = listener.restore('stream', 0, await dumpOf(redis, 'stream'))
     await expect(restored).rejects.toThrow('ERR this store has no streams')
   })
 
   test.each(['redis-8.8', 'valkey-9.1'])('a hash of %s is restored unless a field expires', async (name) => {
     const payload = (kind: string) =>
       readFileSync(new URL(`../cli/rdb/${name}-${kind}.dump`, import.meta.url))
-    await door.restore(name, 0, payload('persisted'))
-    await expect(door.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
+    await listener.restore(name, 0, payload('persisted'))
+    await expect(listener.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
       'ERR fields of a hash cannot expire in this store',
     )
-    expect(await contentsOf(door, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
+    expect(await contentsOf(listener, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
   })
 
   test('the version of a payload decides what its type means', async () => {
-    const body = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
-    await expect(door.restore('dialect', 0, sealed(body, 14))).rejects.toThrow('ERR Bad data format')
-    await expect(door.restore('dialect', 0, sealed(body, 81))).rejects.toThrow(
+    const dumped = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
+    await expect(listener.restore('dialect', 0, sealed(dumped, 14))).rejects.toThrow('ERR Bad data format')
+    await expect(listener.restore('dialect', 0, sealed(dumped, 81))).rejects.toThrow(
       'version or checksum are wrong',
     )
-    await door.restore('dialect', 0, sealed(body, 80))
-    expect(await contentsOf(door, 'dialect')).toEqual(['hash', 'a=1'])
+    await listener.restore('dialect', 0, sealed(dumped, 80))
+    expect(await contentsOf(listener, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
   test('changed bytes never cost more than a bounded amount of memory', async () => {
@@ -292,14 +292,14 @@ describe('payloads', () => {
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
     await redis.set('string', 'abc'.repeat(1000))
     const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']
-    const bodies = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
-    bodies.push(...Object.values(OLD_FORMS).map((body) => Buffer.from(body)))
+    const payloads = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
+    payloads.push(...Object.values(OLD_FORMS).map((dumped) => Buffer.from(dumped)))
     let growth = 0
     for (let round = 0; round < 2000; round++) {
-      const body = Buffer.from(bodies[round % bodies.length] ?? [])
+      const dumped = Buffer.from(payloads[round % payloads.length] ?? [])
       for (let changes = 1 + rng.below(3); changes > 0; changes--)
-        body[rng.below(body.length)] = rng.below(256)
-      growth = Math.max(growth, sizeOf(sealed(body)) / body.length)
+        dumped[rng.below(dumped.length)] = rng.below(256)
+      growth = Math.max(growth, sizeOf(sealed(dumped)) / dumped.length)
     }
     expect(growth).toBeLessThan(100)
   })

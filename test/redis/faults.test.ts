@@ -22,7 +22,7 @@ let wire: RedisWire
 
 beforeAll(async () => {
   solo = await startSoloServer()
-  wire = await RedisWire.open(solo.door.port)
+  wire = await RedisWire.open(solo.listener.port)
 })
 afterEach(() => vi.restoreAllMocks())
 afterAll(async () => {
@@ -60,10 +60,10 @@ test.each([
 })
 
 test.each([
-  ['while a request is routed', () => vi.spyOn(solo.door, 'routeFor')],
-  ['after a commit', () => vi.spyOn(solo.door.channels, 'publish')],
+  ['while a request is routed', () => vi.spyOn(solo.listener, 'routeFor')],
+  ['after a commit', () => vi.spyOn(solo.listener.channels, 'publish')],
 ])('an exception %s closes that connection, and no other', async (_, spy) => {
-  const other = await RedisWire.open(solo.door.port)
+  const other = await RedisWire.open(solo.listener.port)
   const known = solo.bugs.length
   spy().mockImplementationOnce(() => {
     throw FAULT
@@ -80,7 +80,7 @@ const EMPTY: ProcedureState = { newest: () => null, newestFrom: () => [], seq: a
 function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {
   const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
   const given = requests.map((words) => Args.of(words)).map((args) => ({ command: commandOf(args), args }))
-  const program = new Program(given, { protocol: 2, principal: null, door: { host, proxies: false } })
+  const program = new Program(given, { protocol: 2, principal: null, listener: { host, proxies: false } })
   const { writes, reply } = runProgram(program, state, host)
   const answer = decodeAnswer(reply)
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }

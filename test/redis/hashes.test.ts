@@ -8,7 +8,7 @@ let wire: RedisWire
 
 beforeAll(async () => {
   solo = await startSoloServer()
-  wire = await RedisWire.open(solo.door.port)
+  wire = await RedisWire.open(solo.listener.port)
 })
 
 beforeEach(async () => {

@@ -24,8 +24,8 @@ class Client extends ClientState {
 
 test('a second read of a key does not hide a change from the reply of the first', () => {
   const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = { begin: () => {}, hasPassed: () => false }
-  const door = { changes: changes as ChangeFollower, ports: host.ports, proxies: false }
-  const tracking = new Tracking({ door, find: () => null, bytesMax: 1024 })
+  const listener = { changes: changes as ChangeFollower, ports: host.ports, proxies: false }
+  const tracking = new Tracking({ listener, find: () => null, bytesMax: 1024 })
   const client = new Client()
   const key = asKey('list')
   client.protocol = 3

@@ -17,7 +17,10 @@ afterAll(async () => {
 const COUNT = 20
 
 test('a packet of requests that take long', async () => {
-  const [greedy, other] = await Promise.all([RedisWire.open(solo.door.port), RedisWire.open(solo.door.port)])
+  const [greedy, other] = await Promise.all([
+    RedisWire.open(solo.listener.port),
+    RedisWire.open(solo.listener.port),
+  ])
   await other.ask('SET', '{k}a', 'ab'.repeat(750))
   await other.ask('SET', '{k}b', 'ba'.repeat(750))
   greedy.send(Buffer.concat(Array(COUNT).fill(encodeRequest(['LCS', '{k}a', '{k}b', 'LEN']))))

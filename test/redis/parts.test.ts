@@ -99,7 +99,7 @@ test('a program travels in a message with others, and is then encoded', () => {
   const program = new Program([{ command: commandOf(args), args }], {
     protocol: 2,
     principal: null,
-    door: { host, proxies: false },
+    listener: { host, proxies: false },
   })
   const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
   const command = { type: 'delete', key: asKey('k'), condition: null } as const
@@ -119,7 +119,7 @@ test('a program travels in a message with others, and is then encoded', () => {
 test('however many connections a user has, his writes leave room for those of others', () => {
   // Nothing is ever answered.
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
-  const door = {
+  const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
     writesOnWay: new WritesOnWay(),
     wallMs: () => 0,
@@ -127,7 +127,7 @@ test('however many connections a user has, his writes leave room for those of ot
   }
   const args = Args.of(['SET', 'k', 'v'])
   const fill = (name: string, connections: number): number => {
-    const session = { door, principal: { name, member: false, grants: [] }, tracking: null }
+    const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
     for (let i = 0; i < connections; i++) {
       const pipeline = new Pipeline(

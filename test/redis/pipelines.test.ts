@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../protocol/commands.ts'
-import { Door } from '../../redis/door.ts'
+import { Listener } from '../../redis/listener.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { ReplyError } from '../../redis/reply-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -80,7 +80,7 @@ function randomRequest(rng: Rng): string[] {
   return requests[rng.below(requests.length)] ?? ['PING']
 }
 
-/** All at once, cut where the dice say; then all replies. */
+/** All at once, cut where the rng say; then all replies. */
 async function answers(port: number, requests: readonly string[][], rng: Rng): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
@@ -103,13 +103,13 @@ describe('pipelines', () => {
     for (let seed = 1; seed <= 6; seed++) {
       const rng = new Rng(seed)
       const requests = Array.from({ length: 500 }, () => randomRequest(rng))
-      const ours = await answers(solo.door.port, [...requests], rng)
+      const ours = await answers(solo.listener.port, [...requests], rng)
       expect(ours, `seed ${seed}`).toEqual(await answers(real.port, [...requests], rng))
     }
   })
 
   test('reads that share a snapshot are asked alone if slots moved some of their keys away', async () => {
-    const wire = await RedisWire.open(solo.door.port)
+    const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
     const store = vi.spyOn(LocalStore.prototype, 'read')
@@ -123,7 +123,7 @@ describe('pipelines', () => {
 
   /** Sends a pipeline, and returns its replies and how many requests had reached the head when one ended. */
   async function together(requests: readonly string[][], failure?: Failure) {
-    const wire = await RedisWire.open(solo.door.port)
+    const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalStore.prototype
     const store = vi.spyOn(LocalStore.prototype, 'write')
     // No slice of time ends meanwhile.
@@ -158,21 +158,21 @@ describe('pipelines', () => {
   })
 
   test('MOVED comes in its place, and does not keep the writes behind it waiting', async () => {
-    const { routeFor } = Door.prototype
-    const door = vi.spyOn(Door.prototype, 'routeFor')
-    door.mockImplementation(function (this: Door, connection, command, keys) {
+    const { routeFor } = Listener.prototype
+    const listener = vi.spyOn(Listener.prototype, 'routeFor')
+    listener.mockImplementation(function (this: Listener, connection, command, keys) {
       if (keys[0] === 'gone') throw new ReplyError('MOVED 1 h:1')
       return routeFor.call(this, connection, command, keys)
     })
     const requests = [set('1'), ['SET', 'gone', '1'], ['GET', 'gone'], set('2'), GET]
-    expect(await together(requests).finally(() => door.mockRestore())).toEqual({
+    expect(await together(requests).finally(() => listener.mockRestore())).toEqual({
       onWay: 3,
       replies: ['+OK', '-MOVED 1 h:1', '-MOVED 1 h:1', '+OK', '2'],
     })
   })
 
   test('WriteOrder: behind TRYAGAIN, the requests that have arrived are refused, and their repetition is not', async () => {
-    const wire = await RedisWire.open(solo.door.port)
+    const wire = await RedisWire.open(solo.listener.port)
     const store = vi.spyOn(LocalStore.prototype, 'write')
     store.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
@@ -196,18 +196,18 @@ describe('pipelines', () => {
   })
 
   test('WriteOrder: behind MOVED, the requests of that slot follow it, even if the slot is here by then', async () => {
-    const door = vi.spyOn(Door.prototype, 'routeFor')
-    door.mockImplementationOnce(() => {
+    const listener = vi.spyOn(Listener.prototype, 'routeFor')
+    listener.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
     })
     const { replies } = await together([set('1'), ['SET', 'b', '1'], set('2'), GET]).finally(() =>
-      door.mockRestore(),
+      listener.mockRestore(),
     )
     expect(replies).toEqual(['-MOVED 1 h:1', '+OK', '-MOVED 1 h:1', '-MOVED 1 h:1'])
   })
 
   test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
-    const wire = await RedisWire.open(solo.door.port)
+    const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalStore.prototype
     const store = vi.spyOn(LocalStore.prototype, 'write')
     store.mockImplementationOnce(function (this: LocalStore, chain, command, done) {
@@ -257,7 +257,7 @@ describe('pipelines', () => {
 
   test('what is no request: the same error, and the connection closed', async () => {
     for (const text of BROKEN) {
-      const replies = await Promise.all([solo.door.port, real.port].map((port) => everything(port, text)))
+      const replies = await Promise.all([solo.listener.port, real.port].map((port) => everything(port, text)))
       expect(replies[0], JSON.stringify(text.slice(0, 60))).toBe(replies[1])
     }
   })
@@ -271,21 +271,21 @@ describe('pipelines', () => {
 
   test('one that asks for much and reads nothing costs little, and nobody else waits', async () => {
     const [greedy, other] = await Promise.all([
-      RedisWire.open(solo.door.port),
-      RedisWire.open(solo.door.port),
+      RedisWire.open(solo.listener.port),
+      RedisWire.open(solo.listener.port),
     ])
     await other.ask('SET', 'big', 'x'.repeat(1024 * 1024))
     greedy.pause()
     for (let i = 0; i < 500; i++) greedy.send(encodeRequest(['GET', 'big']))
     for (let i = 0; i < 50; i++) expect(await other.ask('STRLEN', 'big')).toBe(':1048576\r\n')
-    const [first] = solo.door.sessions
+    const [first] = solo.listener.sessions
     expect(first?.heldBytes).toBeLessThan(20 * 1024 * 1024)
     greedy.close()
     other.close()
   })
 
   test('a value of 8 MiB in small pieces', async () => {
-    const wire = await RedisWire.open(solo.door.port)
+    const wire = await RedisWire.open(solo.listener.port)
     const request = encodeRequest(['SET', 'long', 'y'.repeat(8 * 1024 * 1024)])
     for (let at = 0; at < request.length; at += 10_007) wire.send(request.subarray(at, at + 10_007))
     expect(await wire.reply()).toBe('+OK\r\n')
@@ -332,14 +332,14 @@ test('CLIENT REPLY leaves out what it was told to', async () => {
     return replies
   }
   const expected = await heard(real.port, true)
-  expect(await heard(solo.door.port, true)).toEqual(expected)
-  expect(await heard(solo.door.port, false)).toEqual(expected)
+  expect(await heard(solo.listener.port, true)).toEqual(expected)
+  expect(await heard(solo.listener.port, false)).toEqual(expected)
 })
 
-test('a time to live is counted by the head, whatever the clock of the door says', async () => {
+test('a time to live is counted by the head, whatever the clock of the listener says', async () => {
   const slow = await startSoloServer({ proxies: true })
-  slow.door.wallMs = () => Date.now() - 120_000
-  const wire = await RedisWire.open(slow.door.port)
+  slow.listener.wallMs = () => Date.now() - 120_000
+  const wire = await RedisWire.open(slow.listener.port)
   const requests = [
     ['SET', 'a', '1', 'EX', '60'],
     ['SETEX', 'b', '60', '1'],
@@ -355,7 +355,7 @@ test('a time to live is counted by the head, whatever the clock of the door says
     ['EXEC'],
   ]
   for (const request of requests) expect(await wire.ask(...request)).not.toMatch(/^-/)
-  slow.door.wallMs = Date.now
+  slow.listener.wallMs = Date.now
   for (const key of ['a', 'b', 'c', 'd', 'e', 'f'])
     expect(await wire.ask('TTL', key), key).toMatch(/^:(60|59|58)\r\n$/)
   wire.close()

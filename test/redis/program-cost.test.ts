@@ -30,7 +30,7 @@ async function askAll(requests: readonly (readonly string[])[]): Promise<string>
   return wire.reply()
 }
 
-/** Replaces the wall clock and the clock of this thread's processor time, until the test ends. */
+/** Replaces the wall clock and the clock of this thread's CPU time, until the test ends. */
 function fakeClocks(clocks: { readonly wallMs: () => number; readonly threadMs: () => number }): void {
   const wall = vi.spyOn(performance, 'now').mockImplementation(clocks.wallMs)
   const own = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
@@ -44,7 +44,7 @@ function fakeClocks(clocks: { readonly wallMs: () => number; readonly threadMs: 
 
 beforeAll(async () => {
   solo = await startSoloServer()
-  wire = await RedisWire.open(solo.door.port)
+  wire = await RedisWire.open(solo.listener.port)
   const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
   await ask('SADD', '{k}set', ...members)
   await ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
@@ -138,7 +138,7 @@ test.each([
 test('a transaction cannot load scripts without end', async () => {
   let nowMs = performance.now()
   fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
-  const { scripts } = solo.door.host
+  const { scripts } = solo.listener.host
   const load = scripts.interpreter.load.bind(scripts.interpreter)
   const durationsMs = [40, 40, 40, 60]
   vi.spyOn(scripts.interpreter, 'load').mockImplementation((...given) => {
@@ -171,7 +171,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
   expect(walk({ isRepeated: true })).not.toThrow()
 })
 
-test('the replies that the door itself makes for a transaction have a bound', async () => {
+test('the replies that the listener itself makes for a transaction have a bound', async () => {
   const long = 'v'.repeat(LIMITS.outputBytesMax)
   // COMMAND has some 20 KB, which would need thousands of requests and some seconds here.
   vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'serve').mockImplementation((_, __, reply) =>

@@ -97,7 +97,7 @@ test('the cursor of one proxy works at another one after a move', async () => {
 
 test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs', async (command) => {
   await fill(namesOf(1200))
-  const { store } = cluster.node('n2').doors.proxy
+  const { store } = cluster.node('n2').listeners.proxy
   const write = store.write.bind(store)
   // The first deletion is held up until the slots of c1 have gone to c0.
   store.write = (...args) => {
@@ -157,14 +157,14 @@ test('INFO keyspace shows each database of a proxy', async () => {
 
 test('KEYS ends when its client no longer waits for the answer', async () => {
   await fill(namesOf(2200))
-  const door = cluster.node('n2').doors.cluster
+  const listener = cluster.node('n2').listeners.cluster
   const wire = await cluster.connect('n2', 'cluster')
   await wire.ask('PING')
-  const [session] = door.sessions
-  const keys = door.commands.get('keys')
+  const [session] = listener.sessions
+  const keys = listener.commands.get('keys')
   if (session === undefined || keys?.serve === undefined) throw new Error('KEYS is not served')
-  const read = vi.spyOn(door.store, 'read')
-  const answered = keys.serve(session, Args.of(['KEYS', '*']), door.reply, true)
+  const read = vi.spyOn(listener.store, 'read')
+  const answered = keys.serve(session, Args.of(['KEYS', '*']), listener.reply, true)
   session.kill()
   await answered
   expect(read).toHaveBeenCalledTimes(1)

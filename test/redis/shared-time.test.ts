@@ -13,7 +13,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 
 async function start() {
   const solo = await startSoloServer()
-  const wire = await RedisWire.open(solo.door.port)
+  const wire = await RedisWire.open(solo.listener.port)
   onTestFinished(async () => {
     vi.restoreAllMocks()
     wire.close()
@@ -53,7 +53,7 @@ test('a pipeline of 50 ZREVRANK passes at most 130,000 members in one iteration,
 
 test('PUBLISH is answered with the full count when its message has gone through thousands of patterns', async () => {
   const { solo, wire } = await start()
-  const listener = await RedisWire.open(solo.door.port)
+  const listener = await RedisWire.open(solo.listener.port)
   onTestFinished(() => listener.close())
   const patterns = [...numbers(2000).map((i) => `*${i}x*`), 'n*']
   listener.send(encodeRequest(['PSUBSCRIBE', ...patterns]))
@@ -103,10 +103,10 @@ test('messages of other servers reach many subscribers in several iterations, in
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {
   const { channels, gone } = subscribers(3)
-  const body = messageBytes('channels', 'news', new Uint8Array(8 * 1024 * 1024))
-  for (const _ of numbers(15)) channels.onTold(body)
+  const payload = messageBytes('channels', 'news', new Uint8Array(8 * 1024 * 1024))
+  for (const _ of numbers(15)) channels.onTold(payload)
   expect(gone).toEqual([])
-  channels.onTold(body)
+  channels.onTold(payload)
   expect(gone).toHaveLength(3)
 })
 

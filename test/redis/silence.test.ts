@@ -143,7 +143,7 @@ test('a feed that is far behind counts as silent, although reads succeed', async
   const writer = await startOneChain()
   const cache = await tracker('n3', 'proxy')
   await cache.ask('GET', 'lagging')
-  cluster.node('n3').doors.proxy.store.changes = () => {}
+  cluster.node('n3').listeners.proxy.store.changes = () => {}
   const told = cache.reply()
   // The request that is under way may still bring one page.
   await skipUntil(told, () => writer.send(Buffer.from('SET other v\r\n')))
@@ -153,7 +153,7 @@ test('a feed that is far behind counts as silent, although reads succeed', async
 test('a lost position flushes caches and disconnects subscribers, and the feed begins again', async () => {
   const writer = await startOneChain()
   const [events, cache] = [await subscriber('n3'), await tracker('n3', 'proxy')]
-  const { store } = cluster.node('n3').doors.proxy
+  const { store } = cluster.node('n3').listeners.proxy
   vi.spyOn(store, 'changes').mockImplementationOnce((_, __, done) =>
     done({ type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' }),
   )
@@ -169,7 +169,7 @@ test('a broadcast that overtakes the reply of a read is repeated after that repl
   const writer = await startOneChain()
   await writer.ask('SET', LOW, 'old')
   const cache = await tracker('n3', 'proxy', 'BCAST')
-  const { store } = cluster.node('n3').doors.proxy
+  const { store } = cluster.node('n3').listeners.proxy
   const read = store.read.bind(store)
   const held = new Promise<() => void>((resolve) => {
     store.read = (chain, command, done) =>

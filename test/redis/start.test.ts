@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
-import { openRedisDoor } from '../../redis/node-door.ts'
+import { openRedisListener } from '../../redis/node-listener.ts'
 import type { RedisStore } from '../../redis/store.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
@@ -12,7 +12,7 @@ import { handScheduler } from '../support/scheduler.ts'
 
 const nothing = () => {}
 
-test('nobody is told of a cluster without chains: the door opens when all slots are known', async () => {
+test('nobody is told of a cluster without chains: the listener opens when all slots are known', async () => {
   const view = new ClusterView()
   const store: RedisStore = {
     get chains() {
@@ -25,7 +25,7 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
     ...{ tellOthers: nothing, onTold: nothing, keyCount: () => null, committed: () => 0 },
   }
   const events = { onProtocolError: nothing, onBug: nothing }
-  const door = await openRedisDoor({
+  const listener = await openRedisListener({
     store,
     programs: host,
     host: '127.0.0.1',
@@ -34,7 +34,7 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
     ...events,
   })
   const ask = async () => {
-    const wire = await RedisWire.open(door.port)
+    const wire = await RedisWire.open(listener.port)
     const reply = await wire.ask('PING')
     wire.close()
     return reply
@@ -46,6 +46,6 @@ test('nobody is told of a cluster without chains: the door opens when all slots 
     view.learnConfig(fakeChain({ chain: 'c1', servers: ['n1'], share: [1, 2] }))
     expect(await ask()).toBe('+PONG\r\n')
   } finally {
-    await door.close()
+    await listener.close()
   }
 })

@@ -18,7 +18,7 @@ afterAll(async () => {
 })
 
 test('node-redis keeps what it has read, until somebody changes it', async () => {
-  const url = `redis://127.0.0.1:${solo.door.port}`
+  const url = `redis://127.0.0.1:${solo.listener.port}`
   const other = await createClient({ url }).connect()
   const client = createClient({
     url,
@@ -26,7 +26,7 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
     clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: 'LRU' },
   })
   await client.connect()
-  const commands = () => solo.door.statistics.commands
+  const commands = () => solo.listener.statistics.commands
   await other.set('cached', '1')
   await vi.waitFor(async () => {
     // It takes a moment until the server follows the changes. Then the second read asks nobody.
@@ -87,7 +87,7 @@ describe('the same messages as from Redis 7', () => {
     ['3', 'OPTOUT'],
     ['2', 'NOLOOP'],
   ] as const)('RESP%s %s %s %s', async (protocol, ...options) => {
-    expect(await story(solo.door.port, protocol, ...options)).toEqual(
+    expect(await story(solo.listener.port, protocol, ...options)).toEqual(
       await story(real.port, protocol, ...options),
     )
   })
@@ -135,19 +135,22 @@ describe('every way to read is tracked, as by Redis 7', () => {
     ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, 'a b'],
     ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', 'a b'],
   ])('%s', async (_, mode, requests, changed) => {
-    for (const port of [real.port, solo.door.port])
+    for (const port of [real.port, solo.listener.port])
       expect(await toldAfter(port, mode, words(requests), changed.split(' ').filter(Boolean))).toEqual(['a'])
   })
 })
 
 test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
   const told = (...keys: string[]) =>
-    toldAfter(solo.door.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
+    toldAfter(solo.listener.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
   expect([await told('0'), await told('1', 'b')]).toEqual([['a'], ['a', 'b']])
 })
 
 test('what clients have read takes a bounded memory', async () => {
-  const [reader, listener] = [await RedisWire.open(solo.door.port), await RedisWire.open(solo.door.port)]
+  const [reader, listener] = [
+    await RedisWire.open(solo.listener.port),
+    await RedisWire.open(solo.listener.port),
+  ]
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
   await listener.ask('SUBSCRIBE', '__redis__:invalidate')
   await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
@@ -162,7 +165,7 @@ test('what clients have read takes a bounded memory', async () => {
 })
 
 test('the prefixes of a connection and of a user are limited', async () => {
-  const open = () => RedisWire.open(solo.door.port)
+  const open = () => RedisWire.open(solo.listener.port)
   const prefixes = (count: number) =>
     Array.from({ length: count }, (_, i) => ['PREFIX', `${i}:${'x'.repeat(4000)}`]).flat()
   const [first, ...others] = await Promise.all([open(), open(), open()])

@@ -29,7 +29,7 @@ beforeAll(async () => {
   for (const [name, options] of Object.entries(KINDS)) {
     const server = await startSoloServer(options)
     servers.push(server)
-    at[name as keyof typeof KINDS] = await RedisWire.open(server.door.port)
+    at[name as keyof typeof KINDS] = await RedisWire.open(server.listener.port)
   }
 })
 

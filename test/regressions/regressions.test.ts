@@ -16,7 +16,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 101_731 },
     found:
-      'a late renewal of a life that was over had the next life dropped from its chain under a live lease',
+      'a late renewal of an incarnation that was over had the next incarnation dropped from its chain under a live lease',
     cured: 'server/membership.ts; test/simulator/control/late-renewal.test.ts',
   },
   {
@@ -62,7 +62,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 201_301 },
     found:
-      'the harness gave the next life of a client an answer to its last one: their calls have the same numbers',
+      'the harness gave the next incarnation of a client an answer to its last one: their calls have the same numbers',
     cured: 'sim/kernel/transport.ts; test/simulator/kernel.test.ts',
   },
   {
@@ -72,7 +72,8 @@ const REGRESSIONS: readonly Regression[] = [
   },
   {
     run: { seed: 105 },
-    found: 'the harness forbade a life that was dropped already to hear late that it was handed off to',
+    found:
+      'the harness forbade an incarnation that was dropped already to hear late that it was handed off to',
     cured: 'sim/observer/chain-observer.ts',
   },
   {
@@ -99,7 +100,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 3_000_102_097 },
     found:
-      'the observer judged the end of a move a second time, when restored coordinators committed it again',
+      'the observer checked the end of a move a second time, when restored coordinators committed it again',
     cured: 'sim/observer/chain-observer.ts (onConfig)',
   },
   {

@@ -27,7 +27,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
     {
       ...ports,
       clock: { nowMs: () => nowMs, wallMs: 1000 },
-      atTurnEnd: (end) =>
+      atIterationEnd: (end) =>
         setImmediate(() => {
           steps.push([])
           end()

@@ -68,7 +68,7 @@ describe('records', () => {
     await again.wal.close()
   })
 
-  test('the end of a turn ends a record', async () => {
+  test('the end of an iteration ends a record', async () => {
     const { wal } = open()
     const log = new ChainLog(wal, recordWriter(wal))
     for (const seq of [1, 2]) {

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
-import { encodeClientBodies } from '../../protocol/codec/client-codec.ts'
+import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import { STRONG_READ } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
@@ -54,7 +54,7 @@ async function startServer() {
         return { writes: [], reply: new Uint8Array(0) }
       },
     },
-    { ...portsWithoutDisk(unexpected), clock, atTurnEnd: (end) => ends.push(end) },
+    { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
   server.listen(
@@ -83,7 +83,7 @@ async function startServer() {
       .map(iterate)
       .filter(({ length }) => length > 0)
   const send = (client: string, messages: readonly ClientMessage[]) => {
-    for (const body of encodeClientBodies(messages)) server.incoming.onBody(client, body, ANYBODY)
+    for (const payload of encodeClientPayloads(messages)) server.incoming.onPayload(client, payload, ANYBODY)
   }
   await configure(1)
   iterate()
@@ -157,8 +157,8 @@ test('if a client cannot be held back, its link is broken before its requests fi
   const { server, send, iterateToEnd, links } = await startServer()
   send('a', [writing(0)])
   send('b', [writing(1)])
-  const [body = new Uint8Array(0)] = encodeClientBodies([writing(2, 8 * 1024 * 1024)])
-  for (const _ of numbers(32)) server.incoming.onBody('a', body, ANYBODY)
+  const [payload = new Uint8Array(0)] = encodeClientPayloads([writing(2, 8 * 1024 * 1024)])
+  for (const _ of numbers(32)) server.incoming.onPayload('a', payload, ANYBODY)
   expect(links).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
 })

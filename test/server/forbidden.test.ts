@@ -1,4 +1,4 @@
-/** What a user may do at the native door of a server that asks who he is. */
+/** What a user may do at the native listener of a server that asks who he is. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
 import { ANYBODY, type Grant, grantFromText, MEMBER, type Principal } from '../../protocol/access.ts'
@@ -168,16 +168,19 @@ describe('connect() hears at once', () => {
   })
 })
 
-test('replicas and doors are heard from members only', () => {
+test('replicas and listeners are heard from members only', () => {
   const heard: Uint8Array[] = []
-  solo.server.doors.onTold = (body) => void heard.push(body)
+  solo.server.listeners.onTold = (payload) => void heard.push(payload)
   const tell = (principal: Principal) =>
     solo.server.incoming.onBatch(
       'n1',
       {
         type: 'chain',
         items: [
-          { chain: asChainId('doors'), message: { type: 'other', epoch: NO_EPOCH, body: Uint8Array.of(1) } },
+          {
+            chain: asChainId('listeners'),
+            message: { type: 'other', epoch: NO_EPOCH, payload: Uint8Array.of(1) },
+          },
         ],
       },
       principal,

@@ -34,7 +34,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     dropLease: () => {},
     meetCluster: () => {},
     loseSession: () => {},
-    beginLife: () => {},
+    beginIncarnation: () => {},
     learnServer: () => {},
     learnConfig: async () => {},
     failStorage: () => {},

@@ -3,7 +3,7 @@ import { connect } from '../../client/index.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { startSoloServer } from '../support/solo-server.ts'
 
-/** The map waited for the end of a turn that only a replica began. */
+/** The map waited for the end of an iteration that only a replica began. */
 test('a server that has no replica yet tells clients who has', async () => {
   const cluster = 'no-replica'
   const solo = await startSoloServer({ native: { cluster, onProtocolError: () => {} }, chains: 0 })

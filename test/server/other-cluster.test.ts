@@ -1,7 +1,7 @@
 /** What a data server takes from those who speak to another cluster than its own. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { encodeChainBodies } from '../../protocol/codec/chain-codec.ts'
+import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { asChainId, asEpoch } from '../../protocol/ids.ts'
 import { openTcpDial } from '../../transport/tcp-dial.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -37,7 +37,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
   const config = solo.server.view.config(C0)
   if (config === null) throw new Error('it has no chain')
   const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
-  const [body = new Uint8Array()] = encodeChainBodies(
+  const [payload = new Uint8Array()] = encodeChainPayloads(
     [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
     'theirs',
   )
@@ -46,7 +46,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     const peer = openTcpDial({
       self: 'n2',
       cluster,
-      events: { onBody: () => {}, onDown: () => void peer.close().then(resolve) },
+      events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },
     })
     solo.server.learnServer({
       ...{
@@ -60,7 +60,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
       ...{ dataId: '', holds: {}, draining: false },
     })
     peer.setAddress('n1', address())
-    peer.send('n1', body)
+    peer.send('n1', payload)
   })
   expect(solo.server.view.config(C0)).toEqual(config)
   expect(closed.join()).toContain('it speaks to cluster "theirs"; this server belongs to "solo"')

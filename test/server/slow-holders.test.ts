@@ -16,7 +16,7 @@ async function startServer() {
   const heard: ServerMessage[] = []
   const server = new DataServer(
     { id, incarnation, clusterId: 'c', fsync: 'never', onReport: () => {}, onStorageFailed: unexpected },
-    { ...portsWithoutDisk(unexpected), clock, atTurnEnd: (end) => ends.push(end) },
+    { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
   const toClient = (_: string, messages: readonly ServerMessage[]) => heard.push(...messages) > 0

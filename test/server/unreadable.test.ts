@@ -9,7 +9,7 @@ import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { storedRecords } from '../../server/chain-records.ts'
 import { unreadyReason } from '../../server/readiness.ts'
-import { rawTime } from '../support/raw-body.ts'
+import { rawTime } from '../support/raw-payload.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer | null = null
@@ -42,13 +42,14 @@ test('a server that cannot read its predecessor says of which chain and which en
     ...{ epoch: e1, attempt: 1, previous: position, entries: [entry(1), entry(2)] },
     ...{ upstreamDurable: NO_SEQ, commit: NO_SEQ, sentAt: asMillis(1) },
   }
-  const body = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
-  for (let i = 0; i < 2; i++) expect(() => server.incoming.onBody(n0, body, ANYBODY)).toThrow(FrameError)
+  const payload = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
+  for (let i = 0; i < 2; i++)
+    expect(() => server.incoming.onPayload(n0, payload, ANYBODY)).toThrow(FrameError)
   const status = server.status()
   expect(status.replicas[0]?.unread?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // Whoever is no server of this cluster cannot make it say so.
-  expect(() => server.incoming.onBody('stranger', body, ANYBODY)).toThrow(FrameError)
+  expect(() => server.incoming.onPayload('stranger', payload, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unread?.text).toMatch(/of n0/)
 })
 

@@ -142,7 +142,7 @@ class Row {
 
 const [n1, n2, n3, n4] = names as [ServerId, ServerId, ServerId, ServerId]
 const wireBytes = (messages: ChainMessage[]) =>
-  messages.reduce((sum, message) => sum + (message.type === 'other' ? message.body.length : 10_000), 0)
+  messages.reduce((sum, message) => sum + (message.type === 'other' ? message.payload.length : 10_000), 0)
 
 describe('over a network that multiplies', () => {
   test('values cross the head’s link once, in one message for all', () => {
@@ -282,8 +282,8 @@ describe('values fanned out', () => {
 
   test('in bytes that are none are refused as a broken frame', () => {
     const row = new Row()
-    const receive = (body: Uint8Array) => () =>
-      row.fanOuts.get(n3)?.receive(n2, chain, { type: 'other', epoch, body })
+    const receive = (payload: Uint8Array) => () =>
+      row.fanOuts.get(n3)?.receive(n2, chain, { type: 'other', epoch, payload })
     expect(receive(new Uint8Array())).toThrow()
     expect(receive(new Uint8Array([9, 9, 9]))).toThrow('unknown fan-out message kind 9')
     const whole = encodeFanOut(chain, { type: 'values', entries: [entry(1)] }).slice()

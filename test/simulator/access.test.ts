@@ -35,12 +35,12 @@ function keepDoing(
 function beAnn(session: Session, rng: Rng, wrongs: Wrongs): void {
   let count = 0
   const act = (client: CoordinatorClient): Promise<unknown> => {
-    const dice = rng.below(5)
-    if (dice === 0) count += 1
-    if (dice === 0) return client.create(`/ann/n${count}`, 'x', { acl: HERS })
-    if (dice === 1) return client.setAcl('/ann', HERS)
-    if (dice === 2) return client.getData('/ann')
-    return dice === 3 ? client.setData('/ann', 'y') : client.getChildren('/ann')
+    const draw = rng.below(5)
+    if (draw === 0) count += 1
+    if (draw === 0) return client.create(`/ann/n${count}`, 'x', { acl: HERS })
+    if (draw === 1) return client.setAcl('/ann', HERS)
+    if (draw === 2) return client.getData('/ann')
+    return draw === 3 ? client.setData('/ann', 'y') : client.getChildren('/ann')
   }
   keepDoing(session, act, (error) => {
     if (isCoordinatorError(error, 'NO_AUTH')) wrongs.push(`ann: ${error.message}`)
@@ -50,12 +50,12 @@ function beAnn(session: Session, rng: Rng, wrongs: Wrongs): void {
 /** Logs in as bob. All other requests must be refused. */
 function beBob(session: Session, rng: Rng, wrongs: Wrongs): void {
   const act = async (client: CoordinatorClient): Promise<void> => {
-    const dice = rng.below(4)
-    if (dice === 0) await client.getData('/ann')
-    else if (dice === 1) await client.setData('/ann', 'bob')
-    else if (dice === 2) await client.create('/ann/bob', null)
+    const draw = rng.below(4)
+    if (draw === 0) await client.getData('/ann')
+    else if (draw === 1) await client.setData('/ann', 'bob')
+    else if (draw === 2) await client.create('/ann/bob', null)
     else await client.multi([{ type: 'setData', path: '/ann', data: 'bob' }])
-    wrongs.push(`bob could: ${dice}`)
+    wrongs.push(`bob could: ${draw}`)
   }
   keepDoing(session, act)
 }
@@ -66,11 +66,11 @@ function beAnybody(session: Session, rng: Rng): void {
   keepDoing(session, (client) => {
     count += 1
     const name = `${session.process.name}-${count}`
-    const dice = rng.below(6)
-    if (dice < 2) return client.create(`/app/${name}`, 'x', { ephemeral: dice === 0 })
-    if (dice === 2) return client.create(`/box-${rng.below(3)}`, null, { container: true })
-    if (dice === 3) return client.create(`/box-${rng.below(3)}/${name}`, null, { ttlMs: TTL_MS })
-    if (dice === 4) return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
+    const draw = rng.below(6)
+    if (draw < 2) return client.create(`/app/${name}`, 'x', { ephemeral: draw === 0 })
+    if (draw === 2) return client.create(`/box-${rng.below(3)}`, null, { container: true })
+    if (draw === 3) return client.create(`/box-${rng.below(3)}/${name}`, null, { ttlMs: TTL_MS })
+    if (draw === 4) return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
     return client.getChildren('/app').then(([first]) => client.delete(`/app/${first}`))
   })
 }

@@ -15,7 +15,7 @@ import {
   asSessionId,
 } from '../../protocol/ids.ts'
 import { ChainObserver } from '../../sim/observer/chain-observer.ts'
-import type { ObserverOptions } from '../../sim/observer/sight.ts'
+import type { ObserverOptions } from '../../sim/observer/view.ts'
 
 const CHAIN = asChainId('c0')
 
@@ -313,14 +313,14 @@ describe('one chain, over all replicas and all time', () => {
 })
 
 describe('leases', () => {
-  test('ReadUnderLease: a life that was dropped answers a strong read by itself', () => {
+  test('ReadUnderLease: an incarnation that was dropped answers a strong read by itself', () => {
     const world = World.whole()
     world.at('n3').counters.localReads++
     world.look('n3')
     world.publish(config(2, 'n1 n2'))
     world.look('n3')
     world.at('n3').counters.localReads++
-    expect(() => world.look('n3')).toThrow(/ReadUnderLease.*n3.*life 1 answers strong reads.*c0@2/)
+    expect(() => world.look('n3')).toThrow(/ReadUnderLease.*n3.*incarnation 1 answers strong reads.*c0@2/)
   })
 
   test('ReadUnderLease: so it does with what a tail told it', () => {

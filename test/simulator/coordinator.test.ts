@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { decodeBody, encodeBody, toWireArray } from '../../coordinator/process/peer-messages.ts'
+import { decodePayload, encodePayload, toWireArray } from '../../coordinator/process/peer-messages.ts'
 import type { PeerCodec } from '../../sim/coordinator/peers.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
 const CODEC: PeerCodec = {
-  encode: ({ ensembleId, messages }) => encodeBody(ensembleId, messages.map(toWireArray)),
-  decode: decodeBody,
+  encode: ({ ensembleId, messages }) => encodePayload(ensembleId, messages.map(toWireArray)),
+  decode: decodePayload,
 }
 
 const createMany = (session: Session, prefix: string, count: number) =>

@@ -60,7 +60,7 @@ describe('what a seed draws', () => {
   test('no clock runs faster than another by more than the bound', () => {
     for (const { actions, environment } of plans) {
       const rates = [1, ...Object.values(environment.clockRates)]
-      for (const { deed } of actions) if (deed.type === 'clock-rate') rates.push(deed.rate)
+      for (const { fault } of actions) if (fault.type === 'clock-rate') rates.push(fault.rate)
       expect(Math.max(...rates) / Math.min(...rates)).toBeLessThan(1 / (1 - 0.1))
     }
   })
@@ -96,9 +96,9 @@ describe('a storm', () => {
   })
 
   test('has old leaders that return to both kinds of successors', () => {
-    const deeds = storms.flatMap(({ actions }) => actions.map(({ deed }) => deed))
+    const faults = storms.flatMap(({ actions }) => actions.map(({ fault }) => fault))
     for (const meanwhile of ['commits', 'nothing'])
-      expect(deeds.some((deed) => deed.type === 'old-leader' && deed.meanwhile === meanwhile)).toBe(true)
+      expect(faults.some((fault) => fault.type === 'old-leader' && fault.meanwhile === meanwhile)).toBe(true)
   })
 
   test('has no data servers, also where its plan is repeated', async () => {
@@ -138,7 +138,7 @@ describe('a plan as text', () => {
     const action = {
       kind: 'crash',
       atMs: 5,
-      deed: { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [80] },
+      fault: { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [80] },
     } as const
     expect(describeAction(action)).toBe('crash targets=head of c0 downMs=80')
   })
@@ -149,8 +149,8 @@ describe('a plan as text', () => {
     ['[]', /plan: \[\] is not an object/],
     [good.replace('"seed": 3', '"seed": -3'), /plan\.seed: -3 is not a whole number from 0 on/],
     [good.replace('"kind":"crash"', '"kind":"meteor"'), /plan\.actions\.0\.kind: "meteor" is not one of/],
-    [good.replace('"type":"crash"', '"type":"hit"'), /plan\.actions\.0\.deed\.type: "hit" is not one of/],
-    [good.replace(/"role":"[a-z]+"/, '"role":"boss"'), /deed\.targets\.0\.role: "boss" is not one of/],
+    [good.replace('"type":"crash"', '"type":"hit"'), /plan\.actions\.0\.fault\.type: "hit" is not one of/],
+    [good.replace(/"role":"[a-z]+"/, '"role":"boss"'), /fault\.targets\.0\.role: "boss" is not one of/],
     [good.replace(/"atMs":\d+/, '"atMs":"soon"'), /plan\.actions\.0\.atMs: "soon" is not a number from 0 on/],
   ])('says what is wrong with %#', (text, message) => {
     expect(() => planFromJson(text)).toThrow(RangeError)

@@ -14,7 +14,7 @@ const MODEL = {
   dialTimeoutUs: 1_000,
 } as const
 
-function world(turnUs?: number) {
+function world(iterationUs?: number) {
   const scheduler = new Scheduler()
   const rng = new Rng(1)
   const bugs: unknown[] = []
@@ -22,7 +22,7 @@ function world(turnUs?: number) {
     scheduler,
     trace: new Trace(),
     onBug: (_, error) => bugs.push(error),
-    ...(turnUs === undefined ? {} : { turnUs }),
+    ...(iterationUs === undefined ? {} : { iterationUs }),
   }
   const network = new Network(scheduler, rng.fork('network'), MODEL)
   const processes: SimProcess[] = []
@@ -44,16 +44,16 @@ function node(w: ReturnType<typeof world>, name: string) {
       transport = new SimTransport({
         network: w.network,
         process,
-        door: 'peer',
+        listener: 'peer',
         listens: true,
         events: {
-          onBody: (from, body) => heard.push(`${from}:${body}`),
+          onPayload: (from, payload) => heard.push(`${from}:${payload}`),
           onDown: (peer, reason) => heard.push(`${peer} down: ${reason}`),
         },
       })
     })
   boot()
-  return { process, heard, boot, send: (to: string, body: unknown) => transport?.send(to, body) }
+  return { process, heard, boot, send: (to: string, payload: unknown) => transport?.send(to, payload) }
 }
 
 describe('time', () => {
@@ -113,7 +113,7 @@ describe('turns', () => {
       scheduler.at(atUs, () =>
         it.run(() => {
           seen.push(`event at ${scheduler.nowUs}`)
-          it.atTurnEnd(end)
+          it.atIterationEnd(end)
         }),
       )
     await scheduler.runUntil(1_000)
@@ -127,15 +127,15 @@ describe('turns', () => {
     const second = () => seen.push('second end')
     const first = () => {
       seen.push('first end')
-      it.atTurnEnd(second)
-      it.atTurnEnd(second)
+      it.atIterationEnd(second)
+      it.atIterationEnd(second)
     }
     it.start(() => {})
     const before = scheduler.count
     scheduler.at(100, () =>
       it.run(() => {
-        it.atTurnEnd(first)
-        it.atTurnEnd(first)
+        it.atIterationEnd(first)
+        it.atIterationEnd(first)
         seen.push('event')
       }),
     )
@@ -149,12 +149,12 @@ describe('turns', () => {
     const it = make('it')
     const seen: string[] = []
     it.start(() => {
-      it.atTurnEnd(() => it.crash())
-      it.atTurnEnd(() => seen.push('after the end'))
+      it.atIterationEnd(() => it.crash())
+      it.atIterationEnd(() => seen.push('after the end'))
     })
     expect(it.alive).toBe(false)
     expect(seen).toEqual([])
-    const again = () => it.atTurnEnd(again)
+    const again = () => it.atIterationEnd(again)
     it.start(again)
     await scheduler.runUntil(1_000)
     expect(bugs.map(String)).toEqual(['Error: it: 1000 turns, and no end to them'])
@@ -162,7 +162,7 @@ describe('turns', () => {
 })
 
 describe('processes', () => {
-  test('a crash ends what the life had planned', async () => {
+  test('a crash ends what the incarnation had planned', async () => {
     const { scheduler, make } = world()
     const it = make('it')
     const seen: string[] = []
@@ -171,7 +171,7 @@ describe('processes', () => {
     await scheduler.runUntil(10_000)
     expect(seen).toHaveLength(3)
     it.start(() => seen.push('again'))
-    expect(it.life).toBe(2)
+    expect(it.incarnation).toBe(2)
   })
 
   test('a pause holds everything back while the clock runs on', async () => {
@@ -253,7 +253,7 @@ describe('links', () => {
     expect(a.heard).toEqual(['b down: timed out'])
   })
 
-  test('a crash is heard as a break; the next life hears nothing of what was sent to the last', async () => {
+  test('a crash is heard as a break; the next incarnation hears nothing of what was sent to the last', async () => {
     const w = world()
     const a = node(w, 'a')
     const b = node(w, 'b')
@@ -286,7 +286,7 @@ describe('links', () => {
     expect(b.heard).toEqual(['a:1', 'a:2'])
   })
 
-  test('an answer to one life of a client does not reach the next', async () => {
+  test('an answer to one incarnation of a client does not reach the next', async () => {
     const w = world()
     const client = w.make('client')
     const server = w.make('server')
@@ -297,9 +297,9 @@ describe('links', () => {
       transport = new SimTransport({
         network: w.network,
         process: server,
-        door: 'peer',
+        listener: 'peer',
         listens: true,
-        events: { onBody: (from) => askers.push(from), onDown: () => {} },
+        events: { onPayload: (from) => askers.push(from), onDown: () => {} },
       })
     })
     const live = () =>
@@ -307,9 +307,9 @@ describe('links', () => {
         new SimTransport({
           network: w.network,
           process: client,
-          door: 'peer',
+          listener: 'peer',
           listens: false,
-          events: { onBody: (_, body) => heard.push(body), onDown: () => {} },
+          events: { onPayload: (_, payload) => heard.push(payload), onDown: () => {} },
         }).send('server', 'call 1'),
       )
     live()
@@ -382,12 +382,12 @@ test('the same seed gives the same trace, another seed another', async () => {
         const transport = new SimTransport({
           network,
           process,
-          door: 'peer',
+          listener: 'peer',
           listens: true,
           events: {
-            onBody: (from, body) => {
-              process.note('hears', () => `${from} ${body}`)
-              if (Number(body) < 50) transport.send(process.rng.pick(['a', 'b', 'c']), Number(body) + 1)
+            onPayload: (from, payload) => {
+              process.note('hears', () => `${from} ${payload}`)
+              if (Number(payload) < 50) transport.send(process.rng.pick(['a', 'b', 'c']), Number(payload) + 1)
             },
             onDown: () => {},
           },

@@ -4,7 +4,7 @@ import { faultTargetOf } from '../../sim/cluster-faults.ts'
 import { drawFaults } from '../../sim/faults/draw.ts'
 import { DEFAULT_KINDS, type FaultKind } from '../../sim/faults/kinds.ts'
 import { Nemesis } from '../../sim/faults/nemesis.ts'
-import { type Deed, type FaultPlan, promisesOf } from '../../sim/faults/plan.ts'
+import { type Fault, type FaultPlan, promisesOf } from '../../sim/faults/plan.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Trace } from '../../sim/kernel/trace.ts'
 
@@ -15,23 +15,23 @@ const CHAINS = ['c0']
 
 /** A cluster that serves, on which the plan has just begun. */
 async function struck(plan: FaultPlan) {
-  const deeds: string[] = []
+  const faults: string[] = []
   const cluster = new SimCluster({
     rng: new Rng(plan.seed),
     environment: plan.environment,
     leasesHold: promisesOf(plan).leasesHold,
     trace: new Trace((_, who, what) => {
-      if (who === 'nemesis') deeds.push(what)
+      if (who === 'nemesis') faults.push(what)
     }),
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   nemesis.begin()
-  return { cluster, nemesis, deeds }
+  return { cluster, nemesis, faults }
 }
 
-/** The first deeds that a seed draws of one kind, one every two seconds. */
+/** The first faults that a seed draws of one kind, one every two seconds. */
 function planOf(kind: FaultKind, seed = 4): FaultPlan {
   const plan = drawFaults(new Rng(seed).fork('faults'), {
     seed,
@@ -49,18 +49,18 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
   return { ...plan, durationMs: 7_000, actions, environment }
 }
 
-const withDeeds = (plan: FaultPlan, ...deeds: [number, Deed][]): FaultPlan => ({
+const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan => ({
   ...plan,
-  actions: deeds.map(([atMs, deed]) => ({ kind: 'crash', atMs, deed })),
+  actions: faults.map(([atMs, fault]) => ({ kind: 'crash', atMs, fault })),
 })
 
 describe('each kind of fault', () => {
   test.each(DEFAULT_KINDS)('%s: strikes, breaks no promise, and is gone after healing', async (kind) => {
     const plan = planOf(kind)
-    const { cluster, nemesis, deeds } = await struck(plan)
+    const { cluster, nemesis, faults } = await struck(plan)
     await cluster.seconds(plan.durationMs / 1000)
     expect(cluster.failure).toBeNull()
-    expect(deeds.length).toBeGreaterThanOrEqual(plan.actions.length)
+    expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
     cluster.observer.check()
@@ -70,14 +70,14 @@ describe('each kind of fault', () => {
   })
 })
 
-describe('deeds that overlap', () => {
+describe('faults that overlap', () => {
   test('a process is up again when the last crash lets it', async () => {
-    const down = (ms: number): Deed => ({
+    const down = (ms: number): Fault => ({
       type: 'crash',
       targets: [{ role: 'process', name: 'n4' }],
       downMs: [ms],
     })
-    const plan = withDeeds(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
+    const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
     const { cluster } = await struck(plan)
     await cluster.seconds(3.9)
     expect(cluster.process('n4')?.alive).toBe(false)
@@ -86,7 +86,7 @@ describe('deeds that overlap', () => {
   })
 
   test('a symbolic target is found at that moment; where there is none, nothing happens', async () => {
-    const plan = withDeeds(
+    const plan = withFaults(
       planOf('crash'),
       [0, { type: 'crash', targets: [{ role: 'head', chain: 'c9' }], downMs: [50_000] }],
       [3_000, { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [50_000] }],
@@ -100,27 +100,27 @@ describe('deeds that overlap', () => {
   })
 
   test('the last server that holds a chain is spared by bit rot', async () => {
-    const down = (name: string): Deed => ({
+    const down = (name: string): Fault => ({
       type: 'crash',
       targets: [{ role: 'process', name }],
       downMs: [60_000],
     })
-    const rot = SERVERS.map((name): [number, Deed] => [
+    const rot = SERVERS.map((name): [number, Fault] => [
       9_000,
       { type: 'bit-rot', target: { role: 'process', name }, downMs: 3_000 },
     ])
-    const plan = withDeeds(
+    const plan = withFaults(
       planOf('bit-rot'),
       [4_000, down('n1')],
       [4_000, down('n2')],
       [4_000, down('n3')],
       ...rot,
     )
-    const { cluster, nemesis, deeds } = await struck(plan)
+    const { cluster, nemesis, faults } = await struck(plan)
     await cluster.seconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    expect(deeds.filter((line) => line.includes('bit-rot spares')).length).toBeGreaterThan(1)
+    expect(faults.filter((line) => line.includes('bit-rot spares')).length).toBeGreaterThan(1)
     cluster.observer.check()
   })
 })

@@ -31,13 +31,13 @@ async function sentThroughCut(options: {
   if (a === undefined || b === undefined) throw new Error('two processes')
   let link: Link | null = null
   b.start(() =>
-    network.listen(b, 'door', () => ({
-      onReceive: (body) => heard.push(body),
+    network.listen(b, 'listener', () => ({
+      onReceive: (payload) => heard.push(payload),
       onDown: () => heard.push('down'),
     })),
   )
   a.start(() => {
-    link = network.dial(a, 'b', 'door', { onReceive: () => {}, onDown: () => {} })
+    link = network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
   })
   const sentAtUs = 20_000
   scheduler.at(sentAtUs, () => {

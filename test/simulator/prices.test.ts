@@ -6,9 +6,9 @@ import { World } from '../../sim/kernel/world.ts'
 /** Each message is a number of bytes. A card sends ten a microsecond, and a receiver needs 7 us for any. */
 const prices = { cardUs: (bytes: unknown) => Number(bytes) / 10, cpuUs: () => 7 }
 
-function machine(turnUs = 0) {
+function machine(iterationUs = 0) {
   const network = { ...LAN, latencyUs: [100, 100], slowShare: 0, prices } as const
-  const world = new World({ rng: new Rng(1), network, turnUs })
+  const world = new World({ rng: new Rng(1), network, iterationUs })
   const process = world.addProcess('a')
   process.start(() => {})
   const work = (us: number, action: () => void) => {
@@ -38,18 +38,18 @@ describe('events with a price', () => {
   test.each([
     ['each event is a turn of its own', 0, ['1 at 10', '1 at 20', '1 at 30', '1 at 40']],
     ['a turn that gathers ends after the work that waits', 1, ['4 at 40']],
-  ])('%s', (_, turnUs, expected) => {
-    const { scheduler, process, work } = machine(turnUs)
+  ])('%s', (_, iterationUs, expected) => {
+    const { scheduler, process, work } = machine(iterationUs)
     const turns: string[] = []
     let inTurn = 0
-    const endTurn = () => {
+    const endIteration = () => {
       turns.push(`${inTurn} at ${scheduler.nowUs}`)
       inTurn = 0
     }
     for (let i = 0; i < 4; i++)
       work(10, () => {
         inTurn++
-        process.atTurnEnd(endTurn)
+        process.atIterationEnd(endIteration)
       })
     scheduler.runFor(1e6)
     expect(turns).toEqual(expected)
@@ -60,8 +60,8 @@ describe('events with a price', () => {
     const heardUs: number[] = []
     const events = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
     const receiver = world.addProcess('b')
-    receiver.start(() => world.network.listen(receiver, 'door', () => events))
-    const link = world.network.dial(process, 'b', 'door', events)
+    receiver.start(() => world.network.listen(receiver, 'listener', () => events))
+    const link = world.network.dial(process, 'b', 'listener', events)
     scheduler.runFor(1000)
     link.send(500)
     link.send(500)

@@ -55,8 +55,8 @@ function world(term: number, ...logs: (readonly LogEntry[])[]) {
   const committed: LogEntry[] = []
   const observer = new RaftObserver({ coordinators, servers: [] }, (one) => committed.push(one))
   const look = (i: number) => {
-    const sight = coordinators[i]
-    if (sight !== undefined) observer.look(sight)
+    const view = coordinators[i]
+    if (view !== undefined) observer.look(view)
   }
   const at = (i: number) => rafts[i] as Raft
   const restart = (i: number, raft: Raft) => {
@@ -139,7 +139,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(1)).toThrow(/ElectionSafety.*term 2 after term 3/)
   })
 
-  test('a vote may change with its term, and in another life', () => {
+  test('a vote may change with its term, and in another incarnation', () => {
     const { look, at, restart } = world(3)
     at(0).votedFor = asMemberId('coordinator-2')
     look(0)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
 import { faultTargetOf } from '../../sim/cluster-faults.ts'
-import { finish, judgeStore } from '../../sim/finish.ts'
+import { checkStore, finish } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 async function begin() {
@@ -15,7 +15,7 @@ async function begin() {
     expect(await cluster.until(() => cluster.chains.join() === names && cluster.slotsRest)).toBe(true)
   const judge = async () => {
     await finish(cluster)
-    judgeStore(cluster)
+    checkStore(cluster)
     expect(cluster.failure).toBeNull()
   }
   return { cluster, untilChains, judge }

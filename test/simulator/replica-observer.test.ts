@@ -79,7 +79,7 @@ test('an heir knows of all that was shown', () => {
 test('who serves is named by its configuration', () => {
   const { replica, look } = world()
   replica.incarnation = asIncarnation(2)
-  expect(look).toThrow(/HandoffBeforeServing.*life 2/)
+  expect(look).toThrow(/HandoffBeforeServing.*incarnation 2/)
 })
 
 test('no read joins a question in flight', () => {

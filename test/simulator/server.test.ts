@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
 import type { ClusterShape } from '../../sim/cluster-shape.ts'
-import { finish, judgeStore } from '../../sim/finish.ts'
+import { checkStore, finish } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 async function begun(seed: number, shape: Partial<ClusterShape> = {}): Promise<SimCluster> {
@@ -17,7 +17,7 @@ async function expectWhole(cluster: SimCluster): Promise<void> {
 /** No observer objects, and what clients saw can be explained. */
 async function expectWell(cluster: SimCluster): Promise<void> {
   await finish(cluster)
-  judgeStore(cluster)
+  checkStore(cluster)
   expect(cluster.failure).toBeNull()
 }
 

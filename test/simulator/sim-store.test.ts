@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { StoredRecord } from '../../server/ports.ts'
-import { CommittedHistory, WeakReadJudge, WeakReadViolation } from '../../sim/client/weak-reads.ts'
+import { CommittedHistory, WeakReadChecker, WeakReadViolation } from '../../sim/client/weak-reads.ts'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -217,9 +217,10 @@ describe('a simulated log', () => {
   })
 })
 
-describe('the judge of weak reads', () => {
+describe('the checker of weak reads', () => {
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
-  const judge = () => new WeakReadJudge('client', new CommittedHistory((_, seq) => history[seq - 1] ?? null))
+  const judge = () =>
+    new WeakReadChecker('client', new CommittedHistory((_, seq) => history[seq - 1] ?? null))
   const values = (at: number, version: number | null, committed = true) =>
     ({
       type: 'values',

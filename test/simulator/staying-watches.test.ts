@@ -5,7 +5,7 @@ import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
 import { sessionPlatform } from '../../sim/control/session-platform.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { type CommittedChange, judgeTranscript, WatchTranscript } from '../models/staying-watches.ts'
+import { type CommittedChange, checkTranscript, WatchTranscript } from '../models/staying-watches.ts'
 import { Ensemble, Session } from './ensemble.ts'
 
 const PATHS = ['/a', '/a/b', '/a/b/c', '/ab', '/d']
@@ -36,9 +36,9 @@ function keepDoing(session: Session, thing: (client: CoordinatorClient) => Promi
 
 function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
   const path = rng.pick(PATHS)
-  const dice = rng.below(4)
-  if (dice < 2) return client.create(path, 'x')
-  return dice === 2 ? client.setData(path, 'y') : client.delete(path)
+  const draw = rng.below(4)
+  if (draw < 2) return client.create(path, 'x')
+  return draw === 2 ? client.setData(path, 'y') : client.delete(path)
 }
 
 /** Breaks the watcher's connection, and sometimes its member is down afterwards. */
@@ -92,8 +92,8 @@ test.each([1, 2, 3, 4])(
     }
     await world.seconds(3)
     expect(world.bugs).toEqual([])
-    const judged = judgeTranscript(transcript.connections, changesIn(world, await world.elected()))
-    expect(judged).toBeGreaterThan(100)
+    const checked = checkTranscript(transcript.connections, changesIn(world, await world.elected()))
+    expect(checked).toBeGreaterThan(100)
     const setAgain = transcript.connections.filter((heard) =>
       heard.some((one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === 0),
     )

@@ -6,14 +6,14 @@ import { type Command, type CommandOp, encodeCommand } from '../../coordinator/z
 import { newZnode, type Owner, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { type ChainConfig, configToJson } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import type { CoordinatorSight } from '../../sim/observer/sight.ts'
 import { checkOwners, TreeObserver } from '../../sim/observer/tree-observer.ts'
+import type { CoordinatorView } from '../../sim/observer/view.ts'
 import { checkSuccession } from '../../sim/rules/configurations.ts'
 
 const OWNER: Owner = { member: 1, connection: 1 }
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
-/** Reads `n1 n2* n3-`, where `*` means not serving yet, `-` leaving, and `/2` another life than the first. */
+/** Reads `n1 n2* n3-`, where `*` means not serving yet, `-` leaving, and `/2` another incarnation than the first. */
 function config(epoch: number, members: string): ChainConfig {
   return {
     chain: asChainId('c0'),
@@ -36,7 +36,7 @@ class Log {
   #index = 0
   #order = 0
 
-  constructor(coordinators: CoordinatorSight[] = []) {
+  constructor(coordinators: CoordinatorView[] = []) {
     this.observer = new TreeObserver(
       { coordinators, servers: [] },
       {
@@ -160,18 +160,18 @@ describe('the committed tree', () => {
   test('StateMachineSafety: a member whose tree is another one at the same zxid, or ahead of the log', () => {
     const machine = new StateMachine()
     let tree: ZnodeTree = machine.tree
-    const sight: CoordinatorSight = {
+    const view: CoordinatorView = {
       name: 'coordinator-2',
       raft: null,
       get tree() {
         return tree
       },
     }
-    const log = new Log([sight])
+    const log = new Log([view])
     const entries = [log.entry(0n, { type: 'create-session', timeoutMs: 1_000 })]
     for (const entry of entries) {
       machine.apply(entry)
-      expect(() => log.observer.look(sight)).toThrow(/StateMachineSafety.*has applied 1, committed are 0/)
+      expect(() => log.observer.look(view)).toThrow(/StateMachineSafety.*has applied 1, committed are 0/)
       log.observer.commit(entry, 'coordinator-1')
     }
     expect(() => log.observer.check()).not.toThrow()

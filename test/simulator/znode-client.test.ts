@@ -34,7 +34,7 @@ describe('clients of the znode tree', () => {
     expect(total.torn).toBeGreaterThan(0)
   })
 
-  test('the judge of their history sees a zxid that is not its own, and a value that was never written', async () => {
+  test('the checker of their history sees a zxid that is not its own, and a value that was never written', async () => {
     const { znodeHistory } = await simulate({
       seed: 2,
       clients: 1,
@@ -42,9 +42,9 @@ describe('clients of the znode tree', () => {
       faultSeconds: 10,
       shape: FAST,
     })
-    const judged = (history: readonly HistoryEvent[]) =>
-      check(operationsOf(history), { model: 'znodes' }).judgement
-    expect(judged(znodeHistory)).toBe('linearizable')
+    const checked = (history: readonly HistoryEvent[]) =>
+      check(operationsOf(history), { model: 'znodes' }).conclusion
+    expect(checked(znodeHistory)).toBe('linearizable')
     const set = znodeHistory.findIndex(
       (event) => event.type === 'ok' && 'version' in event.output && (event.output.version ?? 0) > 0,
     )
@@ -52,7 +52,7 @@ describe('clients of the znode tree', () => {
       znodeHistory.map((event, i) =>
         i === set && event.type === 'ok' ? { ...event, output: { ...event.output, ...output } } : event,
       )
-    expect(judged(changed({ zxid: 1 }))).toBe('not-linearizable')
-    expect(judged(changed({ version: 99 }))).toBe('not-linearizable')
+    expect(checked(changed({ zxid: 1 }))).toBe('not-linearizable')
+    expect(checked(changed({ version: 99 }))).toBe('not-linearizable')
   })
 })

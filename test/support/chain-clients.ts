@@ -68,7 +68,7 @@ const show = (value: unknown) =>
   JSON.stringify(value, (_, part) => (part instanceof Uint8Array ? String.fromCharCode(...part) : part))
 
 /**
- * Clients that send random requests, and the judge of their answers. The judge knows the order in which
+ * Clients that send random requests, and the checker of their answers. The checker knows the order in which
  * entries were committed, and checks every answer: acknowledged writes stay, strong reads are linearizable,
  * retries count once, and nothing committed vanishes.
  */
@@ -368,7 +368,7 @@ export class Clients implements Watcher {
     if (op.command.type === 'open-session') client.opening = false
     if (result.type === 'failure') {
       if (op.number === null && ERRORS[result.code].outcome === 'definite') op.refused = true
-      if (result.code === 'SESSION_LAPSED' || result.code === 'BAD_ARGUMENT') {
+      if (result.code === 'SESSION_EXPIRED' || result.code === 'BAD_ARGUMENT') {
         // Only a late copy of a request that was answered may hear this.
         if (!op.done)
           throw new Violation(`request ${op.session}/${op.number}: ${result.code} ${result.message}`)

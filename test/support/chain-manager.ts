@@ -39,16 +39,16 @@ export function allowedChanges(
   const serving = servingMembers(config)
   for (const member of config.members) {
     const server = world.server(member.server)
-    const sameLife = server.up && server.incarnation === member.incarnation && !server.expired
+    const sameIncarnation = server.up && server.incarnation === member.incarnation && !server.expired
     const last = serving.length === 1 && serving[0] === member
     if (!member.serving && stateOf(member) === 'serving')
       add(`${member.server} serves`, { members: withChanged(member, { serving: true }) })
-    if (last && server.up && !sameLife && !server.expired) {
+    if (last && server.up && !sameIncarnation && !server.expired) {
       const { incarnation } = server
       add(`${member.server} returns`, { members: withChanged(member, { incarnation, leaving: false }) })
     }
     if (last) continue
-    if (!sameLife) add(`evict ${member.server}`, { members: without(member) })
+    if (!sameIncarnation) add(`evict ${member.server}`, { members: without(member) })
     else if (!server.leased)
       add(`evict ${member.server}`, { members: without(member) }, () => world.expireSession(server))
     else if (stateOf(member) === 'failed') add(`evict ${member.server}`, { members: without(member) })

@@ -119,7 +119,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
   const depose = () => {
     const server = memberOrSome()
     if (rng.chance(0.3)) world.crash(server)
-    else world.lapseLease(server)
+    else world.expireLease(server)
     const changes = allowedChanges(world, { leaves: false, membersMax: 0 })
     const evict = changes.find(({ name }) => name === `evict ${server.id}`)
     if (evict === undefined || world.configs.length >= 40) return
@@ -193,7 +193,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
     [on(1, 0.8), depose],
     [on(1, 0.5), () => world.crash(some())],
     [3, () => world.start(some())],
-    [on(1), () => world.lapseLease(some())],
+    [on(1), () => world.expireLease(some())],
     [2, () => world.renewLease(some())],
     [
       on(1),

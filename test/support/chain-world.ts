@@ -20,7 +20,7 @@ import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkLinks } from '../../sim/rules/neighbours.ts'
 import { BareReplica, type Core, FOREVER } from '../../sim/server/bare-replica.ts'
-import { TurnStore } from './turn-store.ts'
+import { IterationStore } from './iteration-store.ts'
 
 export const CHAIN = asChainId('c0')
 
@@ -34,7 +34,7 @@ export interface WorldOptions {
   readonly members: number
   readonly limits?: Partial<ChainLimits>
   readonly trace?: boolean
-  /** Dice other than those of the seed. */
+  /** Rng other than those of the seed. */
   readonly rng?: Rng
   /** Default: the chain's. */
   readonly core?: (options: ReplicaOptions) => Core
@@ -74,9 +74,9 @@ export interface Watcher {
 }
 
 /** One server: a replica whose effects the world sees, and what the coordinator thinks of it. */
-export class ChainServer extends BareReplica<TurnStore> {
+export class ChainServer extends BareReplica<IterationStore> {
   leased = false
-  /** The coordinator has declared this life over, whether or not the server knows. */
+  /** The coordinator has declared this incarnation over, whether or not the server knows. */
   expired = false
   clockOffset = 0
   /** How far its wall clock is ahead of true time, in ms. */
@@ -88,7 +88,7 @@ export class ChainServer extends BareReplica<TurnStore> {
   readonly #world: ChainWorld
 
   constructor(world: ChainWorld, self: ServerId, { limits = {}, core }: WorldOptions) {
-    super({ chain: CHAIN, self, store: new TurnStore(), limits, core })
+    super({ chain: CHAIN, self, store: new IterationStore(), limits, core })
     this.#world = world
     this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
   }
@@ -111,10 +111,10 @@ export class ChainServer extends BareReplica<TurnStore> {
     if (entry !== null) this.#world.watcher?.onAppended(entry, event.command, this.clock.wallMs)
   }
 
-  override endTurn(): void {
-    super.endTurn()
-    this.store.endTurn()
-    this.#world.afterTurn(this)
+  override endIteration(): void {
+    super.endIteration()
+    this.store.endIteration()
+    this.#world.afterIteration(this)
   }
 
   override persist(record: LogRecord): void {
@@ -172,7 +172,7 @@ export class ChainWorld {
   readonly trace: string[] | null
   watcher: Watcher | null = null
   onEffect: ((server: ChainServer, effect: Effect) => void) | null = null
-  /** Called at the end of each turn of a server. */
+  /** Called at the end of each iteration of a server. */
   onTurn: ((server: ChainServer) => void) | null = null
   nowMs = 1000
   /** Snapshots that replicas have begun to receive. */
@@ -226,7 +226,7 @@ export class ChainWorld {
     return ++this.#requests as RequestId
   }
 
-  afterTurn(server: ChainServer): void {
+  afterIteration(server: ChainServer): void {
     const { replica } = server
     if (replica !== null && !this.#siblings)
       checkLinks(replica, (name) => this.server(asServerId(name)).replica)
@@ -291,7 +291,7 @@ export class ChainWorld {
     const { log, store } = server
     store.flush()
     const applied = store.meta.applied.seq
-    const countMax = Math.min(this.rng.below(20), log.lifeStart - log.firstPosition + 1)
+    const countMax = Math.min(this.rng.below(20), log.incarnationStart - log.firstPosition + 1)
     const old = log.records.slice(0, countMax)
     const needed = old.findIndex((record) => record.type === 'entry' && record.entry.seq > applied)
     const count = needed < 0 ? old.length : needed
@@ -329,7 +329,7 @@ export class ChainWorld {
     }
   }
 
-  lapseLease(server: ChainServer): void {
+  expireLease(server: ChainServer): void {
     if (!server.leased) return
     server.leased = false
     server.turn([{ type: 'lease', untilMs: asMillis(0) }])

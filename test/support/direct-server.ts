@@ -39,15 +39,15 @@ export class DirectServer {
       self: `client-${randomBytes(8).toString('hex')}`,
       cluster: 'catenary',
       ...(cluster.secret !== null && { credentials: memberCredentials(cluster.secret) }),
-      events: { onBody: (_, body) => direct.#onBody(body), onDown: () => direct.#failAll() },
+      events: { onPayload: (_, payload) => direct.#onPayload(payload), onDown: () => direct.#failAll() },
     })
     transport.setAddress(server, { host: '127.0.0.1', port: cluster.port(server) })
     direct.#transport = transport
     return direct
   }
 
-  #onBody(body: Uint8Array): void {
-    for (const reply of decodeServerBatch(body)) {
+  #onPayload(payload: Uint8Array): void {
+    for (const reply of decodeServerBatch(payload)) {
       this.#waiting.get(reply.call)?.(reply)
       this.#waiting.delete(reply.call)
     }

@@ -1,5 +1,5 @@
 /**
- * A table of the commands of every door, with their fields, and a function that sends each with given
+ * A table of the commands of every listener, with their fields, and a function that sends each with given
  * numbers. All test cases are made from it.
  */
 
@@ -9,7 +9,7 @@ import type { Client } from '../../client/index.ts'
 import { EDGES, type Edges } from '../../sim/edges.ts'
 import type { RedisWire } from './redis-wire.ts'
 
-export interface Doors {
+export interface Listeners {
   readonly client: Client
   /** One that is open: what is no request ends its connection. */
   redis(): Promise<RedisWire>
@@ -39,8 +39,8 @@ interface Command {
   readonly open?: readonly Field[]
   /** Fields that may be 0 here. */
   readonly empty?: readonly Field[]
-  /** Rejects where the door refuses. */
-  send(doors: Doors, numbers: Numbers, keys: Keys): Promise<unknown>
+  /** Rejects where the listener refuses. */
+  send(listeners: Listeners, numbers: Numbers, keys: Keys): Promise<unknown>
 }
 
 let made = 0
@@ -159,8 +159,8 @@ const redis = (
     .join(' ')}`,
   fields,
   open: ['expiresAtMs', 'durationMs', 'amount'],
-  send: async (doors, numbers, keys) => {
-    const wire = await doors.redis()
+  send: async (listeners, numbers, keys) => {
+    const wire = await listeners.redis()
     const text = (word: string | number | Buffer) =>
       Buffer.isBuffer(word) ? word.toString('latin1') : String(word)
     const reply = await wire.ask(...words(numbers, keys).map(text))
@@ -258,9 +258,9 @@ export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...GATEWAY, ..
 
 interface EdgeCase {
   readonly name: string
-  /** Whether the door takes it. */
+  /** Whether the listener takes it. */
   readonly taken: boolean
-  send(doors: Doors): Promise<unknown>
+  send(listeners: Listeners): Promise<unknown>
   /** The key of a value so large that few of them are enough for what follows; null: it leaves none. */
   readonly largeKey: Buffer | null
 }
@@ -280,7 +280,7 @@ export function casesOf(command: Command): EdgeCase[] {
     return {
       name: `${name}, ${what}`,
       taken: fields.every((field) => isTaken(field, numbers[field])),
-      send: (doors) => send(doors, numbers, keys),
+      send: (listeners) => send(listeners, numbers, keys),
       largeKey: isLarge ? keys.of(numbers.keyBytes) : null,
     }
   }

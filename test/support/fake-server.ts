@@ -88,8 +88,8 @@ export class FakeCluster {
   intercept: Intercept = () => null
   /** Everything that arrived, in order. */
   readonly received: { readonly server: string; readonly message: ClientMessage }[] = []
-  /** How many bodies those messages came in. */
-  bodies = 0
+  /** How many payloads those messages came in. */
+  payloads = 0
   readonly #values = new Map<Key, Versioned>()
   readonly #results = new Map<string, WriteResult>()
   readonly #changes: ChangeRecord[] = []
@@ -106,10 +106,10 @@ export class FakeCluster {
     open: (events: TransportEvents) => Kind | Promise<Kind>,
   ): Promise<Kind> {
     let transport: Kind | null = null
-    const onBody = (from: string, body: Uint8Array) => {
-      this.bodies++
+    const onPayload = (from: string, payload: Uint8Array) => {
+      this.payloads++
       const replies: ServerMessage[] = []
-      for (const message of decodeClientBatch(body)) {
+      for (const message of decodeClientBatch(payload)) {
         this.received.push({ server, message })
         if (message.type === 'returned') continue // nobody answers it
         const fate = this.intercept(server, message)
@@ -123,12 +123,12 @@ export class FakeCluster {
     }
     const send = (to: string, replies: ServerMessage[]) => transport?.send(to, encodeServerBatch(replies))
     const later = (answer: () => void) => setTimeout(answer, NO_CHANGE_MS).unref()
-    transport = await open({ onBody, onDown: () => {} })
+    transport = await open({ onPayload, onDown: () => {} })
     return transport
   }
 
-  /** Lets all sessions lapse, as if they had been idle for too long. */
-  lapseSessions(): void {
+  /** Lets all sessions expire, as if they had been idle for too long. */
+  expireSessions(): void {
     this.#sessions.clear()
   }
 
@@ -156,7 +156,7 @@ export class FakeCluster {
 
   #write(server: string, message: ClientMessage & { type: 'write' }): ServerMessage {
     const { call, chain, identity, command } = message
-    const refuse = (code: 'NOT_HEAD' | 'SESSION_LAPSED'): ServerMessage => ({
+    const refuse = (code: 'NOT_HEAD' | 'SESSION_EXPIRED'): ServerMessage => ({
       type: 'failed',
       call,
       failure: { type: 'failure', code, message: `${server} refuses` },
@@ -165,7 +165,7 @@ export class FakeCluster {
     const config = this.map.chains.find((other) => other.chain === chain)
     if (config?.members[0]?.server !== server) return refuse('NOT_HEAD')
     if (identity !== null && !this.#sessions.has(`${chain} ${identity.session}`))
-      return refuse('SESSION_LAPSED')
+      return refuse('SESSION_EXPIRED')
     const name = identity === null ? null : `${chain} ${identity.session} ${identity.requestNumber}`
     const first = name === null ? undefined : this.#results.get(name)
     const resultOf = (earlier: number) =>

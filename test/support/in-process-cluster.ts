@@ -1,4 +1,4 @@
-/** A coordinator and a data server in the process of the test: for what is said at their doors. */
+/** A coordinator and a data server in the process of the test: for what is said at their listeners. */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'

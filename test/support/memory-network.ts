@@ -26,7 +26,7 @@ export interface MemoryNetwork {
   break(a: string, b: string): void
   heal(a: string, b: string): void
   /**
-   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of bodies and
+   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of payloads and
    * reports.
    */
   pump(): number
@@ -37,7 +37,7 @@ interface Node {
   open: boolean
 }
 
-/** A body in flight, or the report of a link that came or went. */
+/** A payload in flight, or the report of a link that came or went. */
 interface Delivery {
   readonly to: Node
   readonly run: () => void
@@ -49,8 +49,8 @@ interface Pair {
   broken: boolean
   /** Whether they have exchanged something since they were last down. Only then do they hear of a break. */
   linked: boolean
-  /** Number of breaks so far. A body of an earlier life of the link is lost. */
-  life: number
+  /** Number of breaks so far. A payload of an earlier incarnation of the link is lost. */
+  incarnation: number
   /** Bytes in flight, by sender. */
   readonly queuedBytes: Map<string, number>
 }
@@ -76,7 +76,7 @@ class Network implements MemoryNetwork {
     this.#nodes.set(self, node)
     return {
       self,
-      send: (to, body) => node.open && this.#send(self, to, body),
+      send: (to, payload) => node.open && this.#send(self, to, payload),
       waitingBytes: (to) => this.#pair(self, to).queuedBytes.get(self) ?? 0,
       flush: () => {},
       setAddress: () => {},
@@ -91,14 +91,14 @@ class Network implements MemoryNetwork {
     const name = ends.join(' ')
     const old = this.#pairs.get(name)
     if (old !== undefined) return old
-    const pair: Pair = { ends, broken: false, linked: false, life: 0, queuedBytes: new Map() }
+    const pair: Pair = { ends, broken: false, linked: false, incarnation: 0, queuedBytes: new Map() }
     this.#pairs.set(name, pair)
     return pair
   }
 
-  #send(from: string, to: string, body: Uint8Array): boolean {
+  #send(from: string, to: string, payload: Uint8Array): boolean {
     const target = this.#nodes.get(to)
-    if (target === undefined || body.length > this.#limits.frameBytesMax) return false
+    if (target === undefined || payload.length > this.#limits.frameBytesMax) return false
     const pair = this.#pair(from, to)
     if (!pair.linked) {
       pair.linked = true
@@ -109,27 +109,27 @@ class Network implements MemoryNetwork {
       return true
     }
     const queued = pair.queuedBytes.get(from) ?? 0
-    if (queued > 0 && queued + body.length > this.#limits.queueBytesMax) {
+    if (queued > 0 && queued + payload.length > this.#limits.queueBytesMax) {
       this.#cut(pair, `more than ${this.#limits.queueBytesMax} bytes wait`)
       return false
     }
-    pair.queuedBytes.set(from, queued + body.length)
+    pair.queuedBytes.set(from, queued + payload.length)
     // a copy, as on any network: neither end can change the other's data
-    this.#carry(pair, from, target, body.slice())
+    this.#carry(pair, from, target, payload.slice())
     return true
   }
 
-  #carry(pair: Pair, from: string, to: Node, body: Uint8Array): void {
-    const { life } = pair
+  #carry(pair: Pair, from: string, to: Node, payload: Uint8Array): void {
+    const { incarnation } = pair
     this.#enqueue(to, () => {
-      if (pair.life !== life) return
-      pair.queuedBytes.set(from, (pair.queuedBytes.get(from) ?? 0) - body.length)
+      if (pair.incarnation !== incarnation) return
+      pair.queuedBytes.set(from, (pair.queuedBytes.get(from) ?? 0) - payload.length)
       try {
-        to.events.onBody(from, body, ANYBODY)
+        to.events.onPayload(from, payload, ANYBODY)
       } catch (error) {
         if (!(error instanceof FrameError)) throw error
         to.events.onProtocolError?.(from, error.message)
-        this.#cut(pair, 'a body was malformed')
+        this.#cut(pair, 'a payload was malformed')
       }
     })
   }
@@ -146,7 +146,7 @@ class Network implements MemoryNetwork {
 
   /** Loses what is in flight between two nodes, and tells those that are left. */
   #cut(pair: Pair, reason: string): void {
-    pair.life++
+    pair.incarnation++
     pair.queuedBytes.clear()
     if (!pair.linked) return
     pair.linked = false
@@ -199,7 +199,7 @@ class Network implements MemoryNetwork {
  *
  * @example
  * const network = createMemoryNetwork()
- * const n1 = network.open('n1', { onBody: (from, body) => n1.send(from, body), onDown: () => {} })
+ * const n1 = network.open('n1', { onPayload: (from, payload) => n1.send(from, payload), onDown: () => {} })
  */
 export function createMemoryNetwork(options: MemoryNetworkOptions = {}): MemoryNetwork {
   return new Network(options)

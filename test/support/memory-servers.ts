@@ -51,14 +51,14 @@ export async function startMemoryServers(options: {
       portsWithoutDisk(onBug),
     )
     const transport = network.open(id, {
-      onBody: server.incoming.onBody,
+      onPayload: server.incoming.onPayload,
       onDown: (peer, reason) => {
         broken.push(`${id} lost ${peer}: ${reason}`)
         server.onDown(peer)
       },
     })
     const notSent = (to: string, reason: string) => void broken.push(`${id} to ${to}: ${reason}`)
-    server.listen(carrierOver(transport, { messages: 0, bodies: 0, bytes: 0 }, notSent), null)
+    server.listen(carrierOver(transport, { messages: 0, payloads: 0, bytes: 0 }, notSent), null)
     server.renewLease(Number.MAX_SAFE_INTEGER)
     return server
   })

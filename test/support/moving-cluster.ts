@@ -8,7 +8,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { joinRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
 import { LocalStore } from '../../redis/local-store.ts'
-import { type NodeDoor, openRedisDoor } from '../../redis/node-door.ts'
+import { type NodeListener, openRedisListener } from '../../redis/node-listener.ts'
 import { nodeRedisPorts } from '../../redis/node-ports.ts'
 import { proceduresOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
@@ -26,7 +26,7 @@ const IDS = ['n1', 'n2', 'n3']
 
 interface Node {
   readonly server: DataServer
-  readonly doors: Readonly<Record<'proxy' | 'cluster', NodeDoor>>
+  readonly listeners: Readonly<Record<'proxy' | 'cluster', NodeListener>>
 }
 
 export class MovingCluster {
@@ -47,14 +47,14 @@ export class MovingCluster {
     const cluster = new MovingCluster()
     for (const id of IDS) await cluster.#open(id)
     for (const { server } of cluster.#nodes.values())
-      for (const [id, { doors }] of cluster.#nodes)
+      for (const [id, { listeners }] of cluster.#nodes)
         server.learnServer({
           server: asServerId(id),
           incarnation: INCARNATION,
           host: '127.0.0.1',
           port: 1,
           httpPort: 1,
-          redisPort: doors.cluster.port,
+          redisPort: listeners.cluster.port,
           zone: '',
           dataId: id,
           holds: {},
@@ -80,11 +80,11 @@ export class MovingCluster {
       },
       portsWithoutDisk(onBug),
     )
-    const events = { onBody: server.incoming.onBody, onDown: (peer: string) => server.onDown(peer) }
-    server.listen(carrierOver(this.network.open(id, events), { messages: 0, bodies: 0, bytes: 0 }), null)
+    const events = { onPayload: server.incoming.onPayload, onDown: (peer: string) => server.onDown(peer) }
+    server.listen(carrierOver(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 }), null)
     server.renewLease(Number.MAX_SAFE_INTEGER)
     const open = (store: RedisStore, proxies: boolean) =>
-      openRedisDoor({
+      openRedisListener({
         store,
         programs,
         proxies,
@@ -104,8 +104,8 @@ export class MovingCluster {
         return this.network.open(self, handlers)
       },
     })
-    const doors = { proxy: await open(proxy, true), cluster: await open(new LocalStore(server), false) }
-    this.#nodes.set(id, { server, doors })
+    const listeners = { proxy: await open(proxy, true), cluster: await open(new LocalStore(server), false) }
+    this.#nodes.set(id, { server, listeners })
   }
 
   node(id: string): Node {
@@ -115,8 +115,10 @@ export class MovingCluster {
   }
 
   async connect(id: string, kind: 'proxy' | 'cluster' | 'replica' = 'proxy'): Promise<RedisWire> {
-    const { doors } = this.node(id)
-    const wire = await RedisWire.open(kind === 'replica' ? doors.cluster.replicaPort : doors[kind].port)
+    const { listeners } = this.node(id)
+    const wire = await RedisWire.open(
+      kind === 'replica' ? listeners.cluster.replicaPort : listeners[kind].port,
+    )
     this.#wires.push(wire)
     return wire
   }
@@ -186,7 +188,8 @@ export class MovingCluster {
   /** @throws a bug of a server or listener. */
   async close(): Promise<void> {
     for (const wire of this.#wires) wire.close()
-    for (const { doors } of this.#nodes.values()) for (const door of Object.values(doors)) await door.close()
+    for (const { listeners } of this.#nodes.values())
+      for (const listener of Object.values(listeners)) await listener.close()
     for (const { server } of this.#nodes.values()) await server.stop()
     if (this.#bugs.length > 0) throw this.#bugs[0]
   }

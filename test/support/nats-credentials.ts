@@ -14,9 +14,9 @@ const base64url = (bytes: Uint8Array | string) => Buffer.from(bytes as string).t
 function signed(claims: Record<string, unknown>, issuer: KeyPair): string {
   const head = base64url(JSON.stringify({ typ: 'JWT', alg: 'ed25519-nkey' }))
   const iat = Math.floor(Date.now() / 1000)
-  const body = base64url(JSON.stringify({ jti: randomUUID(), iat, iss: issuer.getPublicKey(), ...claims }))
-  const signature = Buffer.from(issuer.sign(Buffer.from(`${head}.${body}`))).toString('base64url')
-  return `${head}.${body}.${signature}`
+  const payload = base64url(JSON.stringify({ jti: randomUUID(), iat, iss: issuer.getPublicKey(), ...claims }))
+  const signature = Buffer.from(issuer.sign(Buffer.from(`${head}.${payload}`))).toString('base64url')
+  return `${head}.${payload}.${signature}`
 }
 
 /** Makes a broker's configuration with an operator, one account and one user, and the user's credentials. */

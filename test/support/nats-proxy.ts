@@ -42,7 +42,7 @@ class Messages {
   }
 }
 
-/** @param draw - dice of the test, so that a run can be repeated. */
+/** @param draw - rng of the test, so that a run can be repeated. */
 export async function startNatsProxy(
   brokerUrl: string,
   draw: () => number = Math.random,

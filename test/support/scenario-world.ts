@@ -132,8 +132,8 @@ export class ScenarioWorld {
         return this.#running.crash(this.#server(first))
       case 'start':
         return this.#running.start(this.#server(first))
-      case 'lapse':
-        return this.#running.lapseLease(this.#server(first))
+      case 'expire-lease':
+        return this.#running.expireLease(this.#server(first))
       case 'renew':
         return this.#running.renewLease(this.#server(first))
       case 'expire-session':
@@ -407,7 +407,7 @@ function showEntry({ epoch, seq, writes, origin, sessions }: Entry): string {
   const parts = writes.map(({ key, value }) => `${key}=${value === null ? '-' : text(value)}`)
   if (origin !== null) parts.push(`from=${origin.session}/${origin.requestNumber}`)
   if (sessions?.opens) parts.push(sessions.owner === undefined ? 'opens' : `opens-for=${sessions.owner}`)
-  if (sessions?.lapses !== undefined) parts.push(`lapses=${sessions.lapses.join(',')}`)
+  if (sessions?.expired !== undefined) parts.push(`expired=${sessions.expired.join(',')}`)
   return `${epoch}/${seq}{${parts.join(' ')}}`
 }
 

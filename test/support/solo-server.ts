@@ -1,5 +1,5 @@
 /**
- * One data server in this process, with everything in memory: the real cores and the real Redis door, without
+ * One data server in this process, with everything in memory: the real cores and the real Redis listener, without
  * coordinators.
  */
 
@@ -17,7 +17,7 @@ import {
 import { evenSlotRanges } from '../../protocol/slots.ts'
 import type { Access } from '../../redis/access.ts'
 import { LocalStore } from '../../redis/local-store.ts'
-import { type NodeDoor, openRedisDoor, type RedisDoorOptions } from '../../redis/node-door.ts'
+import { type NodeListener, openRedisListener, type RedisListenerOptions } from '../../redis/node-listener.ts'
 import { nodeRedisPorts } from '../../redis/node-ports.ts'
 import { proceduresOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
@@ -32,7 +32,7 @@ import { openTcp } from '../../transport/tcp.ts'
 
 export interface SoloServer {
   readonly server: DataServer
-  readonly door: NodeDoor
+  readonly listener: NodeListener
   /** Bugs and warnings since the start. */
   readonly bugs: readonly unknown[]
   readonly protocolErrors: { count: number }
@@ -45,9 +45,9 @@ interface SoloOptions {
   readonly protocol?: Pick<DataServerOptions, 'replication' | 'makeHost'>
   /** Number of chains that share the slots. This server leads them all. Default: 1. */
   readonly chains?: number
-  /** Bounds of the Redis door, where they are not the usual ones. */
+  /** Bounds of the Redis listener, where they are not the usual ones. */
   readonly bounds?: Pick<
-    RedisDoorOptions,
+    RedisListenerOptions,
     | 'connectionsMax'
     | 'connectionsPerAddressMax'
     | 'unreadBytesMax'
@@ -92,7 +92,7 @@ export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPor
     clock: new LeaseClock(),
     timers: nodeTimers,
     logger,
-    atTurnEnd: setImmediate,
+    atIterationEnd: setImmediate,
     onBug,
     openWal: (events) => {
       let written = 0
@@ -143,7 +143,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   )
   if (options.native === undefined) server.listen(DEAF_CARRIER, null)
   else await listenOverTcp(server, options.native)
-  const door = await openRedisDoor({
+  const listener = await openRedisListener({
     programs,
     store: new LocalStore(server),
     host: '127.0.0.1',
@@ -156,17 +156,17 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
     ...options.bounds,
   })
   server.renewLease(NEVER_MS)
-  register(server, ID, door.port)
+  register(server, ID, listener.port)
   if (options.head !== undefined) register(server, options.head.server, options.head.redisPort)
   for (const [i, slots] of evenSlotRanges(options.chains ?? 1).entries())
     await server.learnConfig(configOf(i, slots, options.head?.server ?? null))
   return {
     server,
-    door,
+    listener,
     bugs,
     protocolErrors,
     close: async () => {
-      await door.close()
+      await listener.close()
       await server.stop()
     },
   }
@@ -188,12 +188,12 @@ async function listenOverTcp(
   const transport = await openTcp({
     ...{ self: server.id, cluster, host: '127.0.0.1', port: 0, ...proof },
     events: {
-      onBody: server.incoming.onBody,
+      onPayload: server.incoming.onPayload,
       onDown: (peer) => server.onDown(peer),
       onProtocolError,
     },
   })
-  server.listen(carrierOver(transport, { messages: 0, bodies: 0, bytes: 0 }), transport.address)
+  server.listen(carrierOver(transport, { messages: 0, payloads: 0, bytes: 0 }), transport.address)
 }
 
 function configOf(number: number, slots: ChainConfig['slots'][number], head: ServerId | null): ChainConfig {

@@ -1,10 +1,10 @@
-/** A data server, a coordinator and all their doors in this process, for runs of a second. */
+/** A data server, a coordinator and all their listeners in this process, for runs of a second. */
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { startCoordinator } from '../../coordinator/process/coordinator.ts'
-import { openHttpDoor } from '../../runtime/http/listener.ts'
+import { openHttpListener } from '../../runtime/http/listener.ts'
 import { linkProof } from '../../runtime/security/link-proof.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
@@ -29,7 +29,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
       onProtocolError: (remote, reason) => reasons.add('n1', remote, reason),
     },
   })
-  const http = await openHttpDoor({
+  const http = await openHttpListener({
     ...{
       host: HOST,
       port: 0,
@@ -50,7 +50,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
   })
   const port = solo.server.address?.port ?? 0
   const ports = {
-    ...{ native: port, peer: member.peerAddress?.port ?? 0, http: http.port, redis: solo.door.port },
+    ...{ native: port, peer: member.peerAddress?.port ?? 0, http: http.port, redis: solo.listener.port },
     zookeeper: member.clientAddress.port,
   }
   return {
@@ -61,7 +61,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
       saysAll: true,
     },
     credentials: proof?.credentials ?? null,
-    ...{ port: (door) => ports[door], addresses: [`${HOST}:${port}`], reasons },
+    ...{ port: (listener) => ports[listener], addresses: [`${HOST}:${port}`], reasons },
     look: () => {
       const [bug] = [...solo.bugs, ...failures]
       if (bug !== undefined) throw new FuzzError(`a server failed: ${bug}`, { cause: bug })
@@ -73,7 +73,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
     held: () =>
       Promise.resolve({
         ...heldBy(member.status()),
-        bytes: solo.door.inputBytes,
+        bytes: solo.listener.inputBytes,
         requests: solo.server.status().pendingRequests,
         sockets: process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length,
       }),

@@ -5,9 +5,9 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import { HistoryRecorder, operationsOf } from '../../sim/client/history.ts'
+import { doubtfulIn, judge } from '../../sim/torture/checker.ts'
 import { faultFigures } from '../../sim/torture/figures.ts'
 import { eventsOf, writeHistory, writePage } from '../../sim/torture/history-file.ts'
-import { doubtfulIn, judge } from '../../sim/torture/judge.ts'
 
 const verdictOf = (events: readonly HistoryEvent[]) =>
   judge(events, { signal: new AbortController().signal, progress: () => {} })
@@ -61,7 +61,7 @@ describe('the verdict', () => {
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: { value: '1', version: 4 } })
     recorder.ok(recorder.invoke('b', { f: 'multi-get', keys: ['{g}a', '{g}b'] }), { values: [null, null] })
     const verdict = await verdictOf(recorder.events)
-    expect(verdict).toMatchObject({ judgement: 'linearizable', operations: 3 })
+    expect(verdict).toMatchObject({ conclusion: 'linearizable', operations: 3 })
     expect(verdict.parts.map(({ name }) => name)).toEqual(['x', '{g}a, {g}b'])
     expect(doubtfulIn(verdict)).toEqual([])
   })

@@ -24,15 +24,15 @@ export interface Fabric {
 
 /** What a node has heard, and a way to wait for more. */
 export class Ear implements TransportEvents {
-  readonly bodies: { from: string; body: Uint8Array; principal: Principal }[] = []
+  readonly payloads: { from: string; payload: Uint8Array; principal: Principal }[] = []
   readonly refusals: { peer: string; reason: string }[] = []
   readonly downs: { peer: string; reason: string }[] = []
   readonly ups: string[] = []
   readonly errors: { remote: string; reason: string }[] = []
   #waiters: { holds: () => boolean; resolve: () => void }[] = []
 
-  onBody(from: string, body: Uint8Array, principal = ANYBODY): void {
-    this.bodies.push({ from, body, principal })
+  onPayload(from: string, payload: Uint8Array, principal = ANYBODY): void {
+    this.payloads.push({ from, payload, principal })
     this.#wake()
   }
 
@@ -78,13 +78,13 @@ export class Ear implements TransportEvents {
 }
 
 export const numbered = (n: number): Uint8Array => {
-  const body = new Uint8Array(4)
-  new DataView(body.buffer).setUint32(0, n)
-  return body
+  const payload = new Uint8Array(4)
+  new DataView(payload.buffer).setUint32(0, n)
+  return payload
 }
 
-export const numberOf = (body: Uint8Array): number =>
-  new DataView(body.buffer, body.byteOffset, body.byteLength).getUint32(0)
+export const numberOf = (payload: Uint8Array): number =>
+  new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
 
 /** A relay before one listener, with which a test can cut connections that both ends consider healthy. */
 async function startRelay(

@@ -4,8 +4,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
+import { IterationFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
-import { TurnFlusher } from '../../transport/turn-flusher.ts'
 
 const CHUNK_BYTES = 64 * 1024
 
@@ -19,25 +19,25 @@ class FullSocket extends Duplex {
   setKeepAlive() {}
 }
 
-/** Returns the most bodies of 64 KiB that are read in one turn, if each takes so long to handle. */
-async function mostInOneTurn({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
+/** Returns the most payloads of 64 KiB that are read in one iteration, if each takes so long to handle. */
+async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   onTestFinished(() => clock.mockRestore())
   const hello = encodeFrame(encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens, auth: 'none' }))
-  const body = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
+  const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
   const count = 64
-  const socket = new FullSocket([hello, ...Array.from({ length: count }, () => body)])
-  let bodies = 0
-  let inOneTurn = 0
+  const socket = new FullSocket([hello, ...Array.from({ length: count }, () => payload)])
+  let payloads = 0
+  let inOneIteration = 0
   await new Promise<void>((resolve) => {
     const connection = new TcpConnection(socket as unknown as Socket, {
       limits: TRANSPORT_LIMITS,
       helloTimeoutMs: 10_000,
-      flusher: new TurnFlusher(),
+      flusher: new IterationFlusher(),
       receiver: {
-        onBody: () => {
-          bodies++
+        onPayload: () => {
+          payloads++
           nowMs += ms
         },
       },
@@ -50,9 +50,9 @@ async function mostInOneTurn({ listens, ms }: { listens: boolean; ms: number }):
     })
     let before = 0
     const look = () => {
-      inOneTurn = Math.max(inOneTurn, bodies - before)
-      before = bodies
-      if (bodies < count) setImmediate(look)
+      inOneIteration = Math.max(inOneIteration, payloads - before)
+      before = payloads
+      if (payloads < count) setImmediate(look)
       else {
         connection.drop()
         resolve()
@@ -60,14 +60,14 @@ async function mostInOneTurn({ listens, ms }: { listens: boolean; ms: number }):
     }
     setImmediate(look)
   })
-  return inOneTurn
+  return inOneIteration
 }
 
 test('a connection with much to read lets timers and others have their turn', async () => {
-  expect(await mostInOneTurn({ listens: false, ms: 0 })).toBeLessThanOrEqual(4)
-  expect(await mostInOneTurn({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
+  expect(await mostInOneIteration({ listens: false, ms: 0 })).toBeLessThanOrEqual(4)
+  expect(await mostInOneIteration({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
 })
 
 test('large entries of another server are not cut into many turns, each of which clients may prolong', async () => {
-  expect(await mostInOneTurn({ listens: true, ms: 0.1 })).toBe(64)
+  expect(await mostInOneIteration({ listens: true, ms: 0.1 })).toBe(64)
 })

@@ -9,14 +9,14 @@ import {
   HELLO_BYTES_MAX,
 } from '../../protocol/frame.ts'
 
-/** All bodies that the chunks hold, copied: later chunks must not change earlier bodies. */
+/** All payloads that the chunks hold, copied: later chunks must not change earlier payloads. */
 function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Array[] {
-  const bodies: Uint8Array[] = []
+  const payloads: Uint8Array[] = []
   for (const chunk of chunks) {
     splitter.push(chunk)
-    for (let body = splitter.next(); body !== null; body = splitter.next()) bodies.push(body)
+    for (let payload = splitter.next(); payload !== null; payload = splitter.next()) payloads.push(payload)
   }
-  return bodies
+  return payloads
 }
 
 function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
@@ -25,25 +25,25 @@ function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
 }
 
 describe('FrameSplitter', () => {
-  test('finds the same bodies wherever the stream is cut', () => {
-    const bodies = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
+  test('finds the same payloads wherever the stream is cut', () => {
+    const payloads = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
     fc.assert(
-      fc.property(bodies, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
+      fc.property(payloads, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
         const stream = new Uint8Array(Buffer.concat(sent.map(encodeFrame)))
         expect(split(new FrameSplitter(40), cut(stream, cuts))).toEqual(sent)
       }),
     )
   })
 
-  test('joins a long body from many chunks', () => {
-    const body = new Uint8Array(5_000_000).map((_, n) => n * 7)
-    const stream = encodeFrame(body)
+  test('joins a long payload from many chunks', () => {
+    const payload = new Uint8Array(5_000_000).map((_, n) => n * 7)
+    const stream = encodeFrame(payload)
     const chunks = Array.from({ length: 100 }, (_, n) => stream.subarray(n * 50_001, (n + 1) * 50_001))
-    const [joined] = split(new FrameSplitter(body.length), chunks)
-    expect(Buffer.compare(joined ?? new Uint8Array(), body)).toBe(0)
+    const [joined] = split(new FrameSplitter(payload.length), chunks)
+    expect(Buffer.compare(joined ?? new Uint8Array(), payload)).toBe(0)
   })
 
-  test('refuses a length above the limit before any of the body has come', () => {
+  test('refuses a length above the limit before any of the payload has come', () => {
     expect(() => split(new FrameSplitter(10), [Uint8Array.of(0, 0, 0, 11)])).toThrow(FrameError)
     expect(() => split(new FrameSplitter(10), [Uint8Array.of(255, 255, 255, 255)])).toThrow(FrameError)
     expect(split(new FrameSplitter(10), [Uint8Array.of(0, 0, 0, 10)])).toEqual([])

@@ -11,15 +11,15 @@ function pair() {
 test('a pump delivers what is queued, not what the handlers send meanwhile', () => {
   const network = createMemoryNetwork({ delivery: 'manual' })
   const echo = network.open('echo', {
-    onBody: (from, body) => echo.send(from, body),
+    onPayload: (from, payload) => echo.send(from, payload),
     onDown: () => {},
   })
   const ear = new Ear()
   network.open('a', ear).send('echo', numbered(1))
   network.pump()
-  expect(ear.bodies.length).toBe(0)
+  expect(ear.payloads.length).toBe(0)
   network.pump()
-  expect(ear.bodies.map(({ from, body }) => [from, numberOf(body)])).toEqual([['echo', 1]])
+  expect(ear.payloads.map(({ from, payload }) => [from, numberOf(payload)])).toEqual([['echo', 1]])
   expect(network.pump()).toBe(0)
 })
 
@@ -31,8 +31,8 @@ test('a break loses what is in flight both ways, also in the middle of a pump', 
   b.send('a', numbered(3))
   network.break('a', 'b')
   network.pump()
-  expect(ears.b.bodies.length).toBe(1)
-  expect(ears.a.bodies.length).toBe(0)
+  expect(ears.b.payloads.length).toBe(1)
+  expect(ears.a.payloads.length).toBe(0)
   expect([ears.a.downs.length, ears.b.downs.length]).toEqual([1, 1])
   expect(a.send('b', numbered(4))).toBe(true)
   network.pump()
@@ -40,23 +40,26 @@ test('a break loses what is in flight both ways, also in the middle of a pump', 
   network.heal('a', 'b')
   a.send('b', numbered(5))
   network.pump()
-  expect(ears.b.bodies.map(({ body }) => numberOf(body))).toEqual([1, 5])
+  expect(ears.b.payloads.map(({ payload }) => numberOf(payload))).toEqual([1, 5])
 })
 
 test('what the receiver holds does not change with the sender’s buffer', () => {
   const { network, ears, a } = pair()
-  const body = numbered(1)
-  a.send('b', body)
-  body.fill(9)
+  const payload = numbered(1)
+  a.send('b', payload)
+  payload.fill(9)
   network.pump()
-  expect(numberOf(ears.b.bodies[0]?.body ?? numbered(0))).toBe(1)
+  expect(numberOf(ears.b.payloads[0]?.payload ?? numbered(0))).toBe(1)
 })
 
 test('two nodes that answer each other for ever leave the event loop alive', async () => {
   const network = createMemoryNetwork()
   let answers = 0
-  const a = network.open('a', { onBody: (from, body) => a.send(from, body) && answers++, onDown: () => {} })
-  const b = network.open('b', { onBody: (from, body) => b.send(from, body), onDown: () => {} })
+  const a = network.open('a', {
+    onPayload: (from, payload) => a.send(from, payload) && answers++,
+    onDown: () => {},
+  })
+  const b = network.open('b', { onPayload: (from, payload) => b.send(from, payload), onDown: () => {} })
   a.send('b', numbered(0))
   await new Promise((resolve) => setTimeout(resolve, 5))
   await Promise.all([a.close(), b.close()])

@@ -34,7 +34,7 @@ async function openNode(url: string, self: string, events = new Ear()) {
   return { transport, ear: events, url }
 }
 
-/** A body from one node to the other, and one back. */
+/** A payload from one node to the other, and one back. */
 async function talk(
   one: Awaited<ReturnType<typeof openNode>>,
   other: Awaited<ReturnType<typeof openNode>>,
@@ -43,11 +43,11 @@ async function talk(
     [one, other],
     [other, one],
   ] as const) {
-    const had = to.ear.bodies.length
+    const had = to.ear.payloads.length
     // A subscription takes a moment to reach the other brokers. Until then there is no listener, and the
     // transport says so.
     const again = setInterval(() => from.transport.send(to.transport.self, numbered(1)), 50)
-    await to.ear.until('a body', () => to.ear.bodies.length > had).finally(() => clearInterval(again))
+    await to.ear.until('a payload', () => to.ear.payloads.length > had).finally(() => clearInterval(again))
   }
 }
 
@@ -156,13 +156,13 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   onTestFinished(() => proxy.close())
   const [fast, slow] = [await openNode(server.url, 'n1'), await openNode(proxy.url, 'n2')]
   await talk(fast, slow)
-  const had = slow.ear.bodies.length
+  const had = slow.ear.payloads.length
   proxy.deaf = true
-  const body = new Uint8Array(512 * 1024)
+  const payload = new Uint8Array(512 * 1024)
   for (let n = 0; n < 64; n++) {
-    const numberedBody = body.slice()
-    numberedBody.set(numbered(n))
-    fast.transport.send('n2', numberedBody)
+    const numberedPayload = payload.slice()
+    numberedPayload.set(numbered(n))
+    fast.transport.send('n2', numberedPayload)
     fast.transport.flush()
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -175,8 +175,8 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   proxy.deaf = false
   await slow.ear.until('the gap is told of', () => slow.ear.downs.length > 0)
   await talk(fast, slow)
-  const heard = slow.ear.bodies.slice(had).filter(({ body }) => body.length > 4)
-  const numbers = heard.map((item) => numberOf(item.body))
+  const heard = slow.ear.payloads.slice(had).filter(({ payload }) => payload.length > 4)
+  const numbers = heard.map((item) => numberOf(item.payload))
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b))
   expect(new Set(numbers).size).toBe(numbers.length)
 })
@@ -193,9 +193,9 @@ test('a network that loses and delays: what arrives is in order, once, and every
   const story: (number | 'gap')[] = []
   const ear = new Ear()
   const events = {
-    onBody: (from: string, body: Uint8Array) => {
-      story.push(numberOf(body))
-      ear.onBody(from, body)
+    onPayload: (from: string, payload: Uint8Array) => {
+      story.push(numberOf(payload))
+      ear.onPayload(from, payload)
     },
     onDown: (peer: string, reason: string) => {
       story.push('gap')

@@ -14,7 +14,7 @@ import { Ear, numbered } from './fabrics.ts'
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
   const inbox = new NatsInbox(frameBytesMax, {
-    onBody: (from, body) => said.push(`${from} body ${Buffer.from(body)}`),
+    onPayload: (from, payload) => said.push(`${from} payload ${Buffer.from(payload)}`),
     onUp: (from) => said.push(`${from} up`),
     onDown: (from, reason) => said.push(`${from} down: ${reason}`),
     onProtocolError: (reason) => said.push(`error: ${reason}`),
@@ -27,21 +27,21 @@ function listen(frameBytesMax = 1000) {
   return { inbox, accept, take }
 }
 
-const message = (from: string, life: number, id: number, text: string, payloadBytesMax = 1000) =>
-  encodeMessage({ from, life, id }, Buffer.from(text), payloadBytesMax)
+const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
+  encodeMessage({ from, incarnation, id }, Buffer.from(text), payloadBytesMax)
 
 describe('NatsInbox', () => {
   test('a loss is told before what follows it; late and repeated messages are dropped', () => {
     const { accept } = listen()
     expect(accept(...message('a', 7, 0, 'x'), ...message('a', 7, 1, 'y'))).toEqual([
       'a up',
-      'a body x',
-      'a body y',
+      'a payload x',
+      'a payload y',
     ])
-    expect(accept(...message('a', 7, 3, 'z'))).toEqual(['a down: messages were lost', 'a body z'])
+    expect(accept(...message('a', 7, 3, 'z'))).toEqual(['a down: messages were lost', 'a payload z'])
     expect(accept(...message('a', 7, 2, 'late'), ...message('a', 7, 3, 'twice'))).toEqual([])
-    expect(accept(...message('a', 8, 0, 'new'))).toEqual(['a down: it began anew', 'a body new'])
-    expect(accept(...message('a', 7, 4, 'old life'))).toEqual([])
+    expect(accept(...message('a', 8, 0, 'new'))).toEqual(['a down: it began anew', 'a payload new'])
+    expect(accept(...message('a', 7, 4, 'old incarnation'))).toEqual([])
   })
 
   test('fragments of several senders may alternate; a missing one loses its message only', () => {
@@ -50,19 +50,19 @@ describe('NatsInbox', () => {
     const b = message('b', 1, 0, 'ghijkl', 30)
     expect(a.length).toBe(3)
     const mixed = a.flatMap((fragment, index) => [fragment, b[index]])
-    expect(accept(...mixed)).toEqual(['a up', 'b up', 'a body abcdef', 'b body ghijkl'])
+    expect(accept(...mixed)).toEqual(['a up', 'b up', 'a payload abcdef', 'b payload ghijkl'])
     const [first, , third] = message('a', 1, 1, 'mnopqr', 30)
     expect(accept(first, third)).toEqual([])
-    expect(accept(...message('a', 1, 2, 'next'))).toEqual(['a down: messages were lost', 'a body next'])
+    expect(accept(...message('a', 1, 2, 'next'))).toEqual(['a down: messages were lost', 'a payload next'])
   })
 
   test('a message above the limit is given up while it grows', () => {
     const { accept } = listen(10)
     const said = accept(...message('a', 1, 0, 'x'.repeat(50), 31), ...message('a', 1, 1, 'ok'))
-    expect(said).toEqual(['a up', 'a down: a message was too large', 'a up', 'a body ok'])
+    expect(said).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
   })
 
-  test('a sender with another version of the protocol is refused, because its bodies may mean something else', () => {
+  test('a sender with another version of the protocol is refused, because its payloads may mean something else', () => {
     const { accept } = listen()
     const [older] = message('a', 1, 0, 'x')
     if (older === undefined) throw new Error('no envelope')
@@ -83,8 +83,8 @@ describe('NatsInbox', () => {
     const { inbox, accept } = listen()
     accept(...message('a', 1, 0, 'x'))
     expect(inbox.interrupt()).toEqual(['a'])
-    expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a body y'])
-    expect(accept(encodeBye({ from: 'a', life: 1, id: 6 }))).toEqual(['a down: it has left'])
+    expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a payload y'])
+    expect(accept(encodeBye({ from: 'a', incarnation: 1, id: 6 }))).toEqual(['a down: it has left'])
   })
 
   test('noise is reported and harms nobody', () => {
@@ -95,7 +95,7 @@ describe('NatsInbox', () => {
     }
     expect(accept(good.with(0, 9))).toEqual([expect.stringMatching(/^error/)])
     expect(accept(message('a.b', 1, 0, 'x')[0])).toEqual(['error: bad sender "a.b"'])
-    expect(accept(good)).toEqual(['a up', 'a body x'])
+    expect(accept(good)).toEqual(['a up', 'a payload x'])
   })
 })
 
@@ -136,13 +136,13 @@ describe('with a broker of small payloads', () => {
   const openNode = (self: string, ear: Ear, cluster: string) =>
     openNats({ url: broker.url, self, cluster, events: ear })
 
-  test('long bodies are cut to what the broker carries', async () => {
+  test('long payloads are cut to what the broker carries', async () => {
     const ear = new Ear()
     const nodes = [await openNode('n1', new Ear(), 'cut'), await openNode('n2', ear, 'cut')]
-    const body = new Uint8Array(1_000_000).map((_, n) => n * 13)
-    nodes[0]?.send('n2', body)
-    await ear.until('the body', () => ear.bodies.length === 1)
-    expect(Buffer.compare(ear.bodies[0]?.body ?? new Uint8Array(), body)).toBe(0)
+    const payload = new Uint8Array(1_000_000).map((_, n) => n * 13)
+    nodes[0]?.send('n2', payload)
+    await ear.until('the payload', () => ear.payloads.length === 1)
+    expect(Buffer.compare(ear.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
     await Promise.all(nodes.map((node) => node.close()))
   })
 
@@ -153,17 +153,17 @@ describe('with a broker of small payloads', () => {
     for (const node of nodes) node.groups?.join('c0')
     // What goes to a node afterwards says that its subscription has come.
     for (const node of [n2, n3]) node?.send('n1', numbered(0))
-    await ears[0].until('both are there', () => ears[0].bodies.length === 2)
-    const body = new Uint8Array(100_000).map((_, n) => n * 7)
-    expect(n1?.groups?.send('c0', body)).toBe(true)
-    expect(n1?.groups?.send('c1', body)).toBe(true) // nobody hears it
+    await ears[0].until('both are there', () => ears[0].payloads.length === 2)
+    const payload = new Uint8Array(100_000).map((_, n) => n * 7)
+    expect(n1?.groups?.send('c0', payload)).toBe(true)
+    expect(n1?.groups?.send('c1', payload)).toBe(true) // nobody hears it
     for (const ear of [ears[1], ears[2]]) {
-      await ear.until('the body', () => ear.bodies.length === 1)
-      expect(Buffer.compare(ear.bodies[0]?.body ?? new Uint8Array(), body)).toBe(0)
-      expect(ear.bodies[0]?.from).toBe('n1')
+      await ear.until('the payload', () => ear.payloads.length === 1)
+      expect(Buffer.compare(ear.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
+      expect(ear.payloads[0]?.from).toBe('n1')
       expect(ear.downs).toEqual([])
     }
-    expect(ears[0].bodies).toHaveLength(2)
+    expect(ears[0].payloads).toHaveLength(2)
     await Promise.all(nodes.map((node) => node.close()))
   })
 
@@ -177,7 +177,7 @@ describe('with a broker of small payloads', () => {
     await n1.close()
   })
 
-  test('noise on our subject is reported once, and the next body arrives', async () => {
+  test('noise on our subject is reported once, and the next payload arrives', async () => {
     const ear = new Ear()
     const n1 = await openNode('n1', ear, 'noise')
     const n2 = await openNode('n2', new Ear(), 'noise')
@@ -185,7 +185,7 @@ describe('with a broker of small payloads', () => {
     for (let n = 0; n < 100; n++) stranger.publish('catenary.noise.node.n1', numbered(n))
     await stranger.flush()
     n2.send('n1', numbered(1))
-    await ear.until('the body', () => ear.bodies.length === 1)
+    await ear.until('the payload', () => ear.payloads.length === 1)
     expect(ear.errors.length).toBe(1)
     await Promise.all([stranger.close(), n1.close(), n2.close()])
   })

@@ -53,7 +53,7 @@ test('whoever holds most of what all connections may hold has to go; the others 
   await large.closed
   expect(reasons(ear)).toEqual(['holds most of the 3145728 bytes that may wait on all connections together'])
   small.socket.write(new Uint8Array(1024 - 100))
-  await ear.until('the small one is heard', () => ear.bodies.length === 1)
+  await ear.until('the small one is heard', () => ear.payloads.length === 1)
 })
 
 test('one address cannot take all connections; those that leave make room', async () => {

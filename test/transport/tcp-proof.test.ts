@@ -95,27 +95,29 @@ function dial(self: string, credentials: Credentials | undefined, to = n1): Clie
 }
 
 /** Says what it likes, byte for byte. */
-function stranger(hello: Partial<Hello>, ...bodies: readonly Uint8Array[]) {
+function stranger(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   const socket: Socket = connect({ ...n1.address })
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
   socket.resume()
   const said: Hello = { from: 'x', to: 'n1', cluster: 'test', listens: false, auth: 'scram', ...hello }
-  socket.write(Buffer.concat([encodeHello(said), ...bodies].map(encodeFrame)))
+  socket.write(Buffer.concat([encodeHello(said), ...payloads].map(encodeFrame)))
   return { socket, closed: new Promise<void>((resolve) => socket.once('close', () => resolve())) }
 }
 
 const reasons = () => ear.errors.map(({ reason }) => reason)
-const heard = (from: string) => ear.bodies.some((item) => item.from === from)
+const heard = (from: string) => ear.payloads.some((item) => item.from === from)
 
 describe('who proves who he is comes in', () => {
   test('as himself; he is heard, and answered over his connection', async () => {
     const ann = dial('client-1', ANNS)
     await ear.until('ann is heard', () => heard('client-1'))
-    expect(ear.bodies[0]?.principal).toBe(RECORDS.get('ann')?.principal)
+    expect(ear.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
     n1.send('client-1', numbered(2))
-    await ann.ear.until('the answer', () => ann.ear.bodies.length === 1)
-    expect(ann.ear.bodies.map(({ body, principal }) => [numberOf(body), principal])).toEqual([[2, MEMBER]])
+    await ann.ear.until('the answer', () => ann.ear.payloads.length === 1)
+    expect(ann.ear.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
+      [2, MEMBER],
+    ])
     expect(ear.errors).toEqual([])
   })
 
@@ -127,8 +129,8 @@ describe('who proves who he is comes in', () => {
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
     await ear.until('n2 is heard', () => heard('n2'))
-    await other.until('n1 is heard', () => other.bodies.length === 1)
-    expect([ear.bodies[0]?.principal, other.bodies[0]?.principal]).toEqual([MEMBER, MEMBER])
+    await other.until('n1 is heard', () => other.payloads.length === 1)
+    expect([ear.payloads[0]?.principal, other.payloads[0]?.principal]).toEqual([MEMBER, MEMBER])
   })
 })
 
@@ -142,7 +144,7 @@ test('users cannot take the places of members, from whatever address', async () 
   await own.until('one is refused', () => own.errors.length > 0)
   expect(own.errors[0]?.reason).toBe('its address has too many connections')
   dial('operator', MEMBERS, small)
-  await own.until('a member is heard', () => own.bodies.some(({ principal }) => principal === MEMBER))
+  await own.until('a member is heard', () => own.payloads.some(({ principal }) => principal === MEMBER))
 })
 
 test('one user cannot take the places of others', async () => {
@@ -152,7 +154,7 @@ test('one user cannot take the places of others', async () => {
   await own.until('one is refused', () => own.errors.length > 0)
   expect(own.errors[0]?.reason).toBe('user "ann" has too many connections')
   dial('client-4', BOBS, small)
-  await own.until('bob is heard', () => own.bodies.some(({ from }) => from === 'client-4'))
+  await own.until('bob is heard', () => own.payloads.some(({ from }) => from === 'client-4'))
 })
 
 describe('who does not is refused', () => {
@@ -173,7 +175,7 @@ describe('who does not is refused', () => {
         `user "${credentials.user}" has not proved who he is: no such user, or not his password`,
       ])
       expect(JSON.stringify(ear.errors)).not.toContain(credentials.password)
-      expect([ear.ups, ear.bodies]).toEqual([[], []])
+      expect([ear.ups, ear.payloads]).toEqual([[], []])
     })
   }
 
@@ -246,12 +248,12 @@ describe('who does not is refused', () => {
     await ear.until('a server is heard', () => heard('n7'))
   })
 
-  test('bodies before the proof are not even read, and long ones not waited for', async () => {
+  test('payloads before the proof are not even read, and long ones not waited for', async () => {
     await stranger({}, numbered(1)).closed
     await stranger({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^no proof: it does not begin a proof/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
-    expect(ear.bodies).toEqual([])
+    expect(ear.payloads).toEqual([])
   })
 
   test('a proof that does not come in time', async () => {
@@ -291,7 +293,7 @@ describe('names', () => {
       reasons().some((reason) => /in the name of a server/.test(reason)),
     )
     n2.send('n1', numbered(2))
-    await ear.until('n2 is still heard', () => ear.bodies.length === 2)
+    await ear.until('n2 is still heard', () => ear.payloads.length === 2)
     expect([ear.downs, other.downs]).toEqual([[], []])
   })
 
@@ -303,6 +305,6 @@ describe('names', () => {
     await ann.ear.until('ann is out', () => ann.ear.downs.length === 1)
     expect(ear.downs.map(({ peer }) => peer)).toEqual(['client-1'])
     bob.transport.send('n1', numbered(2))
-    await ear.until('bob is heard', () => ear.bodies.filter(({ from }) => from === 'client-2').length === 2)
+    await ear.until('bob is heard', () => ear.payloads.filter(({ from }) => from === 'client-2').length === 2)
   })
 })

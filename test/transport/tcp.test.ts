@@ -41,7 +41,7 @@ function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> 
 const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
   encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none' }))
 
-describe('a stranger at the door of tcp', () => {
+describe('a stranger at the listener of tcp', () => {
   let ear: Ear
   let n1: ListeningTransport
   let client: Transport
@@ -53,13 +53,13 @@ describe('a stranger at the door of tcp', () => {
     client = dial('client-1', clientEar)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(1))
-    await ear.until('the good client is heard', () => ear.bodies.length === 1)
+    await ear.until('the good client is heard', () => ear.payloads.length === 1)
   })
   /** Nobody else suffers. */
   afterEach(async () => {
-    const heard = ear.bodies.length
+    const heard = ear.payloads.length
     client.send('n1', numbered(2))
-    await ear.until('the good client is still heard', () => ear.bodies.length > heard)
+    await ear.until('the good client is still heard', () => ear.payloads.length > heard)
     expect(clientEar.downs).toEqual([])
   })
 
@@ -88,7 +88,7 @@ describe('a stranger at the door of tcp', () => {
       await ended
       expect(ear.errors.length).toBe(1)
       expect(ear.errors[0]?.reason).toMatch(reason)
-      expect(ear.bodies.length).toBe(1)
+      expect(ear.payloads.length).toBe(1)
     })
   }
 
@@ -96,11 +96,11 @@ describe('a stranger at the door of tcp', () => {
     const { socket, ended } = attack(n1)
     socket.write(helloFrame('x').subarray(0, 7))
     await ended
-    expect(ear.bodies.length).toBe(1)
+    expect(ear.payloads.length).toBe(1)
     expect(ear.downs).toEqual([])
   })
 
-  test('a hello byte by byte, and a body cut in its header, are understood', async () => {
+  test('a hello byte by byte, and a payload cut in its header, are understood', async () => {
     const { socket } = attack(n1)
     socket.setNoDelay(true)
     const bytes = Buffer.concat([helloFrame('slow'), encodeFrame(numbered(5))])
@@ -108,8 +108,8 @@ describe('a stranger at the door of tcp', () => {
       socket.write(Uint8Array.of(byte))
       await new Promise((resolve) => setImmediate(resolve))
     }
-    await ear.until('its body', () => ear.bodies.some(({ from }) => from === 'slow'))
-    expect(numberOf(ear.bodies.at(-1)?.body ?? numbered(0))).toBe(5)
+    await ear.until('its payload', () => ear.payloads.some(({ from }) => from === 'slow'))
+    expect(numberOf(ear.payloads.at(-1)?.payload ?? numbered(0))).toBe(5)
   })
 })
 
@@ -122,15 +122,15 @@ describe('tcp links', () => {
     await ear.until('it is there', () => ear.ups.includes('lazy'))
     socket.pause()
     let sentBytes = 0
-    const body = new Uint8Array(100_000)
-    while (sentBytes < 100_000_000 && n1.send('lazy', body)) {
-      sentBytes += body.length
+    const payload = new Uint8Array(100_000)
+    while (sentBytes < 100_000_000 && n1.send('lazy', payload)) {
+      sentBytes += payload.length
       n1.flush()
     }
     expect(sentBytes).toBeLessThan(100_000_000) // the kernel's buffers, then ours, then the end
     await ear.until('it is cut off', () => ear.downs.some(({ peer }) => peer === 'lazy'))
     expect(ear.downs[0]?.reason).toMatch(/reads too slowly/)
-    expect(n1.send('lazy', body)).toBe(false)
+    expect(n1.send('lazy', payload)).toBe(false)
   })
 
   test('a new connection of the same client replaces the older', async () => {
@@ -146,17 +146,18 @@ describe('tcp links', () => {
     await ear.until('the second', () => ear.ups.length === 2)
     expect(ear.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
     const splitter = new FrameSplitter(1024)
-    const bodies: Uint8Array[] = []
+    const payloads: Uint8Array[] = []
     const answered = new Promise<void>((resolve) => {
       second.socket.on('data', (chunk) => {
         splitter.push(chunk)
-        for (let body = splitter.next(); body !== null; body = splitter.next()) bodies.push(body)
-        if (bodies.length === 2) resolve()
+        for (let payload = splitter.next(); payload !== null; payload = splitter.next())
+          payloads.push(payload)
+        if (payloads.length === 2) resolve()
       })
     })
     expect(n1.send('twin', numbered(3))).toBe(true)
     await answered
-    expect(numberOf(bodies[1] ?? numbered(0))).toBe(3) // after n1's hello
+    expect(numberOf(payloads[1] ?? numbered(0))).toBe(3) // after n1's hello
   })
 
   test('an alias reaches whoever listens; an id reaches only its owner', async () => {
@@ -213,7 +214,7 @@ describe('tcp links', () => {
     expect(() => dial('n1', new Ear(), 'a>b')).toThrow(/cluster name/)
   })
 
-  test('one turn, one write', async () => {
+  test('one iteration, one write', async () => {
     const { address, reads } = await countingServer()
     const greeting = helloFrame('client-1').length
     const ear = new Ear()

@@ -75,23 +75,23 @@ const TRUSTING = { ca: ours.pem }
 const logged = () => said.map(({ text }) => text).join('\n')
 
 describe('links over TLS', () => {
-  test('carry bodies of many sizes as they are, also to somebody who reads slowly', async () => {
+  test('carry payloads of many sizes as they are, also to somebody who reads slowly', async () => {
     const n1 = await listen(files(), ear)
     const client = dial(n1, TRUSTING)
-    await ear.until('the first body', () => ear.bodies.length === 1)
+    await ear.until('the first payload', () => ear.payloads.length === 1)
     const digest = createHash('sha256')
     const expected = createHash('sha256')
-    const BODIES = 600
-    for (let i = 0; i < BODIES; i++) {
-      // Around both of the limits by which bodies are copied, or written as they are.
-      const body = new Uint8Array([7, 300, 5000, 32 * 1024, 33 * 1024, 90_000][i % 6] ?? 0).fill(i)
-      expected.update(body)
-      n1.send('client-1', body)
+    const PAYLOADS = 600
+    for (let i = 0; i < PAYLOADS; i++) {
+      // Around both of the limits by which payloads are copied, or written as they are.
+      const payload = new Uint8Array([7, 300, 5000, 32 * 1024, 33 * 1024, 90_000][i % 6] ?? 0).fill(i)
+      expected.update(payload)
+      n1.send('client-1', payload)
       if (i % 7 === 0) n1.flush()
       if (i % 50 === 0) await new Promise(setImmediate)
     }
-    await client.ear.until('all of them', () => client.ear.bodies.length === BODIES)
-    for (const { body } of client.ear.bodies) digest.update(body)
+    await client.ear.until('all of them', () => client.ear.payloads.length === PAYLOADS)
+    for (const { payload } of client.ear.payloads) digest.update(payload)
     expect(digest.digest('hex')).toBe(expected.digest('hex'))
     expect(client.ear.downs).toEqual([])
   })
@@ -113,10 +113,10 @@ describe('links over TLS', () => {
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
-    await ears.n1.until('a body', () => ears.n1.bodies.length === 1)
-    await ears.n2.until('a body', () => ears.n2.bodies.length === 1)
-    expect(ears.n1.bodies[0]).toMatchObject({ from: 'n2', principal: PROVED })
-    expect(ears.n2.bodies[0]).toMatchObject({ from: 'n1', principal: PROVED })
+    await ears.n1.until('a payload', () => ears.n1.payloads.length === 1)
+    await ears.n2.until('a payload', () => ears.n2.payloads.length === 1)
+    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: PROVED })
+    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: PROVED })
   })
 
   test.each([
@@ -127,13 +127,13 @@ describe('links over TLS', () => {
     const client = dial(n1, TRUSTING)
     await client.ear.until('a refusal', () => client.ear.refusals.length > 0)
     expect(client.ear.refusals[0]?.reason).toMatch(reason)
-    expect(ear.bodies).toEqual([])
+    expect(ear.payloads).toEqual([])
   })
 
   test('`servername` says which name counts', async () => {
     const n1 = await listen(files(ELSEWHERE), ear)
     dial(n1, { ...TRUSTING, servername: 'n1.example' })
-    await ear.until('the body', () => ear.bodies.length === 1)
+    await ear.until('the payload', () => ear.payloads.length === 1)
   })
 
   test('who speaks no TLS to who does, and the other way round, hear that', async () => {
@@ -155,9 +155,9 @@ describe('links over TLS', () => {
     await none.ear.until('an end', () => none.ear.downs.length > 0)
     await foreign.ear.until('an end', () => foreign.ear.downs.length > 0)
     expect(none.ear.downs[0]?.reason).toMatch(/asks for a certificate/)
-    expect(ear.bodies).toEqual([])
+    expect(ear.payloads).toEqual([])
     dial(n1, { ...TRUSTING, ...pemOf(MEMBER) })
-    await ear.until('the body', () => ear.bodies.length === 1)
+    await ear.until('the payload', () => ear.payloads.length === 1)
   })
 
   test('who says nothing does not keep a listener from closing for long', async () => {
@@ -191,7 +191,7 @@ describe('certificates', () => {
     install(MEMBER)
     const n1 = await listen(files({ cert, key }), ear)
     const client = dial(n1, TRUSTING)
-    await ear.until('the body', () => ear.bodies.length === 1)
+    await ear.until('the payload', () => ear.payloads.length === 1)
     expect(await nameAt(n1)).toBe('n1')
     install(NEWER)
     n1.tls?.reload()

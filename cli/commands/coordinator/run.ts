@@ -1,6 +1,6 @@
 import type { InferredOptionTypes } from 'yargs'
-import { sessionBounds } from '../../../coordinator/process/door-limits.ts'
-import type { DoorSettings } from '../../../coordinator/process/options.ts'
+import { sessionBounds } from '../../../coordinator/process/listener-limits.ts'
+import type { ListenerSettings } from '../../../coordinator/process/options.ts'
 import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { PACKET_BYTES_MOST } from '../../../protocol/zookeeper/frames.ts'
 import { command } from '../../command.ts'
@@ -118,7 +118,7 @@ export const runCoordinatorCommand = command({
 const INT32_MAX = 0x7fffffff
 
 /** @throws {UsageError} the limits contradict each other. */
-function limitsOf(args: InferredOptionTypes<typeof options>): DoorSettings {
+function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
   const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
     wholeWithin(Number(args[name]), `--${name}`, min, max)
   const tickMs = whole('tick-time')

@@ -1,5 +1,5 @@
 /**
- * A connection to one member of a store. It greets, sends once per turn what was submitted, finds the
+ * A connection to one member of a store. It greets, sends once per iteration what was submitted, finds the
  * operation to each answer, fails what waits when the other side goes, and comes back.
  */
 
@@ -17,7 +17,7 @@ const TICK_MS = 1000
 const PATIENCE = { patient: 15, impatient: 2 } as const
 
 /** The protocol of one store, on one connection that has just been made. */
-export interface Speaker {
+export interface Driver {
   /** Writes the greeting. Operations follow once `Wire.ready` was called. */
   begin(): void
   /** Writes a request. Numbers of calls are consecutive. */
@@ -38,7 +38,7 @@ export interface Speaker {
   onTick?(): void
 }
 
-/** The part of a connection that its speaker sees. */
+/** The part of a connection that its driver sees. */
 export interface Wire {
   readonly out: ByteQueue
   ready(): void
@@ -47,7 +47,7 @@ export interface Wire {
   /** Ends the oldest call, for protocols that answer in order. */
   answerOldest(error: string | null): void
   operationOf(call: number): WireOperation | undefined
-  /** Sends at the end of the turn what was put into `out`. */
+  /** Sends at the end of the iteration what was put into `out`. */
   flushSoon(): void
 }
 
@@ -67,12 +67,12 @@ export class Connection implements Wire {
   readonly out = new ByteQueue()
   /** Why it was lost the last time; null where it never was. */
   lastError: string | null = null
-  readonly #speakerOf: (wire: Wire) => Speaker
+  readonly #driverOf: (wire: Wire) => Driver
   readonly #patienceTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
   readonly #waiting = new Map<number, Waiting>()
   #socket: Socket | null = null
-  #speaker: Speaker | null = null
+  #driver: Driver | null = null
   /** The beginning of a message whose end has not arrived yet. */
   readonly #rest = new ByteQueue()
   #isReady = false
@@ -87,11 +87,11 @@ export class Connection implements Wire {
   constructor(
     endpoint: string,
     { retries }: { readonly retries: boolean },
-    speakerOf: (wire: Wire) => Speaker,
+    driverOf: (wire: Wire) => Driver,
   ) {
     this.endpoint = endpoint
     this.#patienceTicks = retries ? PATIENCE.impatient : PATIENCE.patient
-    this.#speakerOf = speakerOf
+    this.#driverOf = driverOf
     this.#connect()
   }
 
@@ -107,7 +107,7 @@ export class Connection implements Wire {
   submit(operation: WireOperation, done: Done): void {
     const call = this.#calls++
     this.#waiting.set(call, { operation, done, beganTick: this.#tick })
-    this.#speaker?.request(call, operation)
+    this.#driver?.request(call, operation)
     this.flushSoon()
   }
 
@@ -152,25 +152,25 @@ export class Connection implements Wire {
     const address = addressIn(this.endpoint)
     if (address === null) throw new RangeError(`${this.endpoint} is no host:port`)
     const socket = connect({ ...address, noDelay: true })
-    const speaker = this.#speakerOf(this)
+    const driver = this.#driverOf(this)
     this.#socket = socket
-    this.#speaker = speaker
+    this.#driver = driver
     this.#rest.drop()
     this.#connectedTick = this.#tick
-    speaker.begin() // written to a socket that is still connecting, it waits there
+    driver.begin() // written to a socket that is still connecting, it waits there
     this.flushSoon()
-    socket.on('data', (chunk: Buffer) => this.#onData(socket, speaker, chunk))
+    socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
     socket.on('error', (error) => this.#lose(socket, error.message))
     socket.on('close', () => this.#lose(socket, 'the server closed the connection'))
   }
 
-  #onData(socket: Socket, speaker: Speaker, chunk: Buffer): void {
+  #onData(socket: Socket, driver: Driver, chunk: Buffer): void {
     const isWhole = this.#rest.length === 0
     if (!isWhole) this.#rest.put(chunk)
     const bytes = isWhole ? chunk : this.#rest.peek()
     let at = 0
     try {
-      for (let next = at; next !== -1; next = speaker.take(bytes, at)) at = next
+      for (let next = at; next !== -1; next = driver.take(bytes, at)) at = next
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       return this.#lose(socket, error.message)
@@ -185,18 +185,18 @@ export class Connection implements Wire {
     if (!this.#isReady && this.#connectedTick < overdueTick) this.#lose(this.#socket, 'no greeting in time')
     for (const [call, { beganTick }] of this.#waiting) {
       if (beganTick > overdueTick) break
-      if (this.#speaker?.cancel === undefined) return this.#lose(this.#socket, 'no answer in time')
-      this.#speaker.cancel(call)
+      if (this.#driver?.cancel === undefined) return this.#lose(this.#socket, 'no answer in time')
+      this.#driver.cancel(call)
       this.answer(call, `${this.endpoint}: no answer in time`)
     }
-    if (this.#isReady) this.#speaker?.onTick?.()
+    if (this.#isReady) this.#driver?.onTick?.()
     this.flushSoon()
   }
 
   #lose(socket: Socket | null, why: string): void {
     if (socket === null || this.#socket !== socket) return
     this.#isReady = false
-    this.#speaker = null
+    this.#driver = null
     this.#socket = null
     this.lastError = why
     this.#oldest = this.#calls

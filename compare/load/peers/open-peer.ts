@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Done, PeerSpec, Target } from '../target.ts'
-import { Connection, type Speaker, type Wire } from './connection.ts'
-import { EtcdSpeaker } from './etcd-speaker.ts'
-import { JetStreamSpeaker } from './jetstream-speaker.ts'
-import { RedisSpeaker } from './redis-speaker.ts'
-import { ZooKeeperSpeaker } from './zookeeper-speaker.ts'
+import { Connection, type Driver, type Wire } from './connection.ts'
+import { EtcdDriver } from './etcd-driver.ts'
+import { JetStreamDriver } from './jetstream-driver.ts'
+import { RedisDriver } from './redis-driver.ts'
+import { ZooKeeperDriver } from './zookeeper-driver.ts'
 
 /**
  * While no member is up, operations fail after this time and not at once. Otherwise a closed loop would spin.
@@ -29,7 +29,7 @@ interface Connections {
 export async function openPeer(spec: PeerSpec, options: { readonly retries: boolean }): Promise<Target> {
   const { all, reader, writer } = connectionsTo(
     spec,
-    (endpoint, speakerOf) => new Connection(endpoint, options, speakerOf),
+    (endpoint, driverOf) => new Connection(endpoint, options, driverOf),
   )
   const close = async () => {
     for (const connection of all) connection.close()
@@ -59,14 +59,14 @@ const refuse = (done: Done, error: string) => void setTimeout(done, REFUSAL_MS, 
 
 function connectionsTo(
   spec: PeerSpec,
-  dial: (endpoint: string, speakerOf: (wire: Wire) => Speaker) => Connection,
+  dial: (endpoint: string, driverOf: (wire: Wire) => Driver) => Connection,
 ): Connections {
   switch (spec.kind) {
     // One connection to each member, as etcd's own benchmark spreads its clients.
     case 'etcd': {
       const serializable = spec.reads === 'serializable'
       const all = spec.endpoints.map((authority) =>
-        dial(authority, (wire) => new EtcdSpeaker(wire, { authority, serializable })),
+        dial(authority, (wire) => new EtcdDriver(wire, { authority, serializable })),
       )
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
@@ -74,15 +74,15 @@ function connectionsTo(
       const { bucket } = spec
       const all = spec.endpoints.map((endpoint) => {
         const inbox = `_B.${randomBytes(6).toString('hex')}`
-        return dial(endpoint, (wire) => new JetStreamSpeaker(wire, { bucket, inbox }))
+        return dial(endpoint, (wire) => new JetStreamDriver(wire, { bucket, inbox }))
       })
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
     // ZooKeeper answers a session in the order of its requests, so that reads pipelined behind writes would
     // wait for their commits; applications have many sessions, and so reads have sessions of their own.
     case 'zookeeper': {
-      const speakerOf = (wire: Wire) => new ZooKeeperSpeaker(wire, spec.reads === 'sync')
-      const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, speakerOf)))
+      const driverOf = (wire: Wire) => new ZooKeeperDriver(wire, spec.reads === 'sync')
+      const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))
       const all = [...(readers ?? []), ...(writers ?? [])]
       return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
     }
@@ -91,12 +91,12 @@ function connectionsTo(
     // `redis-benchmark -c 64`.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
-      const first = dial(endpoint, (wire) => new RedisSpeaker(wire, 0))
-      const others = replicas.map((one) => dial(one, (wire) => new RedisSpeaker(wire, 0, 'READONLY')))
+      const first = dial(endpoint, (wire) => new RedisDriver(wire, 0))
+      const others = replicas.map((one) => dial(one, (wire) => new RedisDriver(wire, 0, 'READONLY')))
       const readers = [first, ...others]
       if (wait === 0) return { all: readers, reader: roundRobin(readers), writer: roundRobin([first]) }
-      const speakerOf = (wire: Wire) => new RedisSpeaker(wire, wait)
-      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, speakerOf))
+      const driverOf = (wire: Wire) => new RedisDriver(wire, wait)
+      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
       const next = roundRobin(writers)
       const writer = () => writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
       return { all: [...readers, ...writers], reader: roundRobin(readers), writer }

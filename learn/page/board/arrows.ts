@@ -1,4 +1,4 @@
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import type { MessageWords } from './message-words.ts'
 import type { ArrowView } from './view.ts'
 
@@ -16,7 +16,7 @@ export class Arrows {
   /** Places of messages on their way, counted with the forgotten ones. */
   readonly #places = new Map<number, number>()
 
-  sent({ id, from, to }: ParcelSight, words: MessageWords, sentMs: number): void {
+  sent({ id, from, to }: ParcelView, words: MessageWords, sentMs: number): void {
     if (words.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
     const { plane, kind, label, routine } = words

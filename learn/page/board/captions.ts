@@ -35,8 +35,8 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
     read: of('onRead', 'chain/read-request.ts', 'CRAQ §2.3'),
-    'map-request': of('onMessage', 'server/client-door.ts'),
-    'status-request': of('onMessage', 'server/client-door.ts'),
+    'map-request': of('onMessage', 'server/client-listener.ts'),
+    'status-request': of('onMessage', 'server/client-listener.ts'),
     'write-reply': of('complete', 'client/core/tries.ts'),
     'read-reply': of('complete', 'client/core/tries.ts'),
     failed: of('wait', 'client/core/tries.ts'),
@@ -56,8 +56,8 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     'read-index-reply': of('onReadIndexReply', 'coordinator/raft/read-index.ts', 'Raft §8'),
     'timeout-now': of('onTimeoutNow', ELECTION, 'Raft thesis §3.10'),
     forward: of('onPropose', 'coordinator/raft/replication.ts', 'Raft §5.3'),
-    rejected: of('onBody', 'coordinator/process/member.ts'),
-    heard: of('onBody', 'coordinator/process/member.ts', 'ZooKeeper §2.3'),
+    rejected: of('onPayload', 'coordinator/process/member.ts'),
+    heard: of('onPayload', 'coordinator/process/member.ts', 'ZooKeeper §2.3'),
   },
   zookeeper: {
     request: of('onData', 'coordinator/zookeeper/client-connection.ts', 'ZooKeeper §4'),

@@ -38,10 +38,10 @@ export function encodeLink({ options, actions, untilMs }: Recording): string {
 export function decodeLink(text: string): Recording | Wrong {
   if (text.length > LENGTH_MAX)
     return { error: `This link is ${text.length} characters long; at most ${LENGTH_MAX} are possible.` }
-  const [version, body = ''] = text.split('.', 2)
+  const [version, payload = ''] = text.split('.', 2)
   if (version !== VERSION)
     return { error: 'This link is of another version of the page, or was cut: it must begin with “1.”.' }
-  const data = decodeData(body)
+  const data = decodeData(payload)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
   return checkRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])

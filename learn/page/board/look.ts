@@ -1,5 +1,5 @@
 /** Shows the whole board at the present moment. */
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import {
   configViews,
   coordinatorView,
@@ -108,12 +108,12 @@ export class Looker {
     return { shown: views, hidden: parcels.length - shown.length }
   }
 
-  #mostTelling(parcels: readonly ParcelSight[]): ParcelSight[] {
+  #mostTelling(parcels: readonly ParcelView[]): ParcelView[] {
     const telling = parcels.filter(({ id }) => this.#run.words.get(id)?.routine !== true)
     return telling.slice(0, MESSAGES_SHOWN_MAX)
   }
 
-  #messageView(parcel: ParcelSight): MessageView {
+  #messageView(parcel: ParcelView): MessageView {
     const { startUs, words } = this.#run
     const held = parcel.held === 'hand' ? 'visitor' : parcel.held
     const dueMs = parcel.dueUs === null ? null : (parcel.dueUs - startUs) / 1000

@@ -1,12 +1,12 @@
 /** Names a message on its way, and describes its content. */
 
-import type { PeerBody, PeerMessage } from '../../../coordinator/process/peer-messages.ts'
+import type { PeerMessage, PeerPayload } from '../../../coordinator/process/peer-messages.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { decodeCommand } from '../../../coordinator/znodes/command.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import type { Batch } from '../../../protocol/codec/batch.ts'
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { entryText, valueText } from './value-text.ts'
 import type { FieldView, Plane } from './view.ts'
 import { zookeeperFields, zookeeperWords } from './zookeeper-words.ts'
@@ -29,14 +29,16 @@ export class MessageTeller {
   readonly #said = new Map<string, string>()
 
   /** Must be called once for each message, in the order of sending. */
-  tell(parcel: ParcelSight): MessageWords {
-    const { from, to, door, body } = parcel
-    if (door === 'client') return { plane: 'zookeeper', ...zookeeperWords(parcel) }
-    if (door === 'peer') {
-      const words = (body as PeerBody).messages.map((message) => this.#peerWords(`${from}>${to}`, message))
+  tell(parcel: ParcelView): MessageWords {
+    const { from, to, listener, payload } = parcel
+    if (listener === 'client') return { plane: 'zookeeper', ...zookeeperWords(parcel) }
+    if (listener === 'peer') {
+      const words = (payload as PeerPayload).messages.map((message) =>
+        this.#peerWords(`${from}>${to}`, message),
+      )
       return joined('raft', words)
     }
-    const batch = body as Batch
+    const batch = payload as Batch
     if (batch.type === 'chain') {
       const words = batch.items.map(({ chain, message }) =>
         this.#chainWords(`${from}>${to}/${chain}`, message),
@@ -148,17 +150,19 @@ export function commandText(command: Uint8Array | null): string {
 
 // Fields, for a closer look.
 
-export function fieldsOf({ door, body, ...parcel }: ParcelSight): readonly FieldView[] {
-  if (door === 'client') return zookeeperFields({ door, body, ...parcel })
+export function fieldsOf({ listener, payload, ...parcel }: ParcelView): readonly FieldView[] {
+  if (listener === 'client') return zookeeperFields({ listener, payload, ...parcel })
   const messages: readonly object[] =
-    door === 'peer'
-      ? (body as PeerBody).messages.map((message) => (message.type === 'raft' ? message.message : message))
-      : (body as Batch).type === 'chain'
-        ? (body as Extract<Batch, { type: 'chain' }>).items.map(({ chain, message }) => ({
+    listener === 'peer'
+      ? (payload as PeerPayload).messages.map((message) =>
+          message.type === 'raft' ? message.message : message,
+        )
+      : (payload as Batch).type === 'chain'
+        ? (payload as Extract<Batch, { type: 'chain' }>).items.map(({ chain, message }) => ({
             chain,
             ...message,
           }))
-        : (body as Extract<Batch, { type: 'client' | 'server' }>).messages
+        : (payload as Extract<Batch, { type: 'client' | 'server' }>).messages
   return messages.flatMap((message, i) => fields(message, messages.length > 1 ? `${i + 1}. ` : ''))
 }
 

@@ -6,7 +6,7 @@ const mutant: Check<MutantName | null> = (name) =>
   name === null || isMutant(name) ? null : 'is no rule that can be left out'
 
 export const OPTIONS = {
-  /** Determines all dice. */
+  /** Determines all rng. */
   seed: whole(0, 2 ** 32 - 1),
   servers: whole(1, 7),
   coordinators: oneOf(1, 3, 5),

@@ -3,7 +3,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { rangesHave, slotOf } from '../../../protocol/slots.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
-import type { ParcelDeed } from '../../../sim/kernel/parcel.ts'
+import type { ParcelFault } from '../../../sim/kernel/parcel.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { Action } from './action.ts'
 import { actionText } from './action-text.ts'
@@ -15,7 +15,7 @@ interface Reach {
   readonly cluster: SimCluster
   readonly visitors: ReadonlyMap<string, VisitorClient>
   readonly session: VisitorSession
-  /** Begins the next life of a client. */
+  /** Begins the next incarnation of a client. */
   startClient(name: string): void
 }
 
@@ -37,9 +37,9 @@ export function perform(reach: Reach, action: Action): string | null {
     case 'pause':
     case 'resume':
     case 'restart':
-      return withProcess(cluster, action.node, (found) => changeLife(reach, found, action.type))
+      return withProcess(cluster, action.node, (found) => changeIncarnation(reach, found, action.type))
     case 'blackout':
-      for (const { name } of machines(cluster)) changeLife(reach, cluster.process(name), 'power-cut')
+      for (const { name } of machines(cluster)) changeIncarnation(reach, cluster.process(name), 'power-cut')
       return null
     case 'slow':
       return withProcess(cluster, action.node, (found) => {
@@ -111,9 +111,9 @@ function withProcess(
   return found === null ? `there is no ${name}` : then(found)
 }
 
-type LifeChange = 'crash' | 'power-cut' | 'pause' | 'resume' | 'restart'
+type IncarnationChange = 'crash' | 'power-cut' | 'pause' | 'resume' | 'restart'
 
-function changeLife(reach: Reach, found: SimProcess | null, change: LifeChange): string | null {
+function changeIncarnation(reach: Reach, found: SimProcess | null, change: IncarnationChange): string | null {
   if (found === null) return null
   const { name } = found
   if (change === 'restart') {
@@ -149,32 +149,32 @@ function changeLink(
         cluster.network.slow(from, to, action.factor)
         return null
       }
-      const deed = action.type
-      cluster.network[deed](from, to)
-      if (action.both) cluster.network[deed](to, from)
+      const fault = action.type
+      cluster.network[fault](from, to)
+      if (action.both) cluster.network[fault](to, from)
       return null
     }),
   )
 }
 
 function isolate(cluster: SimCluster, node: string, away: boolean): null {
-  const deed = away ? 'cut' : 'heal'
+  const fault = away ? 'cut' : 'heal'
   for (const { name } of machines(cluster)) {
     if (name === node) continue
-    cluster.network[deed](node, name)
-    cluster.network[deed](name, node)
+    cluster.network[fault](node, name)
+    cluster.network[fault](name, node)
   }
   return null
 }
 
 function changeMessage(cluster: SimCluster, action: Extract<Action, { type: 'message' }>): string | null {
-  const deed: ParcelDeed =
+  const fault: ParcelFault =
     action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
   // A stream never loses bytes from its middle alone, so the link breaks.
-  if (deed.type === 'drop' && isOfStream(cluster, action.id))
+  if (fault.type === 'drop' && isOfStream(cluster, action.id))
     return cluster.network.byHand(action.id, { type: 'break' })
-  return cluster.network.byHand(action.id, deed)
+  return cluster.network.byHand(action.id, fault)
 }
 
 const isOfStream = ({ network }: SimCluster, id: number): boolean =>
-  network.parcels().some((parcel) => parcel.id === id && parcel.door === 'client')
+  network.parcels().some((parcel) => parcel.id === id && parcel.listener === 'client')

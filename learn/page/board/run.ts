@@ -1,9 +1,9 @@
-import type { PeerBody, PeerMessage } from '../../../coordinator/process/peer-messages.ts'
+import type { PeerMessage, PeerPayload } from '../../../coordinator/process/peer-messages.ts'
 import type { BrokenRule } from '../../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
-import { PEER_DOOR } from '../../../sim/coordinator/sim-coordinator.ts'
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import { PEER_LISTENER } from '../../../sim/coordinator/sim-coordinator.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { SimProcess } from '../../../sim/kernel/process.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
@@ -11,7 +11,7 @@ import type { Action } from './action.ts'
 import { actionText } from './action-text.ts'
 import { Arrows } from './arrows.ts'
 import { handlerOf, TIMERS } from './captions.ts'
-import { Judge } from './judge.ts'
+import { Checker } from './checker.ts'
 import { type Changed, MarkWatch } from './marks.ts'
 import { MessageTeller, type MessageWords } from './message-words.ts'
 import type { BoardOptions } from './options.ts'
@@ -34,7 +34,7 @@ import { makeWorld } from './world.ts'
 export type Breathe = () => Promise<void>
 
 interface Handled {
-  readonly parcel: ParcelSight
+  readonly parcel: ParcelView
   readonly words: MessageWords
 }
 
@@ -46,7 +46,7 @@ const MARKS_MAX = 5_000
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
 const WORDS_MAX = 20_000
-/** A long history is judged only after this many answers. */
+/** A long history is checked only after this many answers. */
 const ANSWERS = 50
 
 /**
@@ -62,7 +62,7 @@ export class Run {
   violations: readonly ViolationView[] = []
   readonly visitors = new Map<string, VisitorClient>()
   readonly session: VisitorSession
-  readonly judge: Judge
+  readonly judge: Checker
   /** Descriptions of messages on their way. */
   readonly words = new Map<number, MessageWords>()
   /** The visitor's time begins here, when the cluster is formed. */
@@ -86,7 +86,7 @@ export class Run {
     this.options = options
     this.#breathe = breathe
     this.cluster = makeWorld(options, (failure) => this.#onFailure(failure))
-    this.judge = new Judge(this.cluster.history.events)
+    this.judge = new Checker(this.cluster.history.events)
     this.#watch = new MarkWatch(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
       sent: (parcel) => this.#sent(parcel),
@@ -246,7 +246,7 @@ export class Run {
     this.#mattered = true
   }
 
-  #sent(parcel: ParcelSight): void {
+  #sent(parcel: ParcelView): void {
     const words = this.#teller.tell(parcel)
     if (this.words.size >= WORDS_MAX) this.#forgetWords()
     this.words.set(parcel.id, words)
@@ -254,22 +254,22 @@ export class Run {
     if (this.#begun) this.arrows.sent(parcel, words, this.atMs)
   }
 
-  #handles(parcel: ParcelSight): unknown {
+  #handles(parcel: ParcelView): unknown {
     const words = this.words.get(parcel.id) ?? this.#teller.tell(parcel)
     this.words.delete(parcel.id)
     this.arrows.received(parcel.id, this.atMs)
     this.#handled = { parcel, words }
-    return parcel.door === PEER_DOOR ? this.#heardByMember(parcel) : parcel.body
+    return parcel.listener === PEER_LISTENER ? this.#heardByMember(parcel) : parcel.payload
   }
 
   /** A coordinator that leaves out a rule of Raft may hear something else than what was sent. */
-  #heardByMember({ to, body }: ParcelSight): unknown {
+  #heardByMember({ to, payload }: ParcelView): unknown {
     const { mutant } = this.options
     const broken: BrokenRule | null = mutant === null ? null : BROKEN_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
     const hears = broken?.raft?.hears
-    if (hears === undefined || raft === undefined) return body
-    const { messages, ...rest } = body as PeerBody
+    if (hears === undefined || raft === undefined) return payload
+    const { messages, ...rest } = payload as PeerPayload
     const heard = (one: PeerMessage) =>
       one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
     return { ...rest, messages: messages.map(heard) }
@@ -289,7 +289,7 @@ export class Run {
   }
 
   #lookAtHistory(): void {
-    if (this.#wrong || this.verdict.judgement !== 'not-linearizable') return
+    if (this.#wrong || this.verdict.conclusion !== 'not-linearizable') return
     this.#wrong = true
     this.mark(
       'not-linearizable',

@@ -25,7 +25,7 @@ export function scenarioText(
       return `at ${atMs}${count} ${JSON.stringify(action)}`
     }),
     `until ${untilMs}`,
-    `expect judgement ${seen.verdict.judgement}`,
+    `expect conclusion ${seen.verdict.conclusion}`,
     `expect violations ${violations.length === 0 ? 'none' : violations.join(' ')}`,
     `expect hash ${seen.hash}`,
     '',

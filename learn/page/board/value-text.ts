@@ -21,7 +21,7 @@ export function entryText({ writes, sessions }: Entry): string {
       RECORD_WORDS.get(key) ?? (value === null ? `delete ${key}` : `${key}=${bytesText(value)}`),
   )
   if (sessions?.opens === true) words.push('open session')
-  if ((sessions?.lapses?.length ?? 0) > 0) words.push('sessions lapse')
+  if ((sessions?.expired?.length ?? 0) > 0) words.push('sessions expire')
   return shortened(words.length === 0 ? 'nothing' : words.join(', '))
 }
 

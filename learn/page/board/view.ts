@@ -179,7 +179,7 @@ export interface OperationView {
   /** The answer, or the reason of a failure; null while the operation is open. */
   readonly answer: string | null
   /** False for weak reads. docs/GUARANTEES says what is promised of them. */
-  readonly judged: boolean
+  readonly checked: boolean
 }
 
 export interface MessageView {
@@ -194,7 +194,7 @@ export interface MessageView {
    * kind, joined by commas.
    */
   readonly label: string
-  /** Kind of the first message in the body. It decides colour and caption. */
+  /** Kind of the first message in the payload. It decides colour and caption. */
   readonly kind: string
   /** The decoded fields, ready to be shown. */
   readonly fields: readonly FieldView[]
@@ -309,9 +309,9 @@ export interface BoardHistory {
   readonly marks: readonly MarkView[]
 }
 
-/** The judgement on the clients' history so far. */
+/** The conclusion on the clients' history so far. */
 export interface BoardVerdict {
-  readonly judgement: 'linearizable' | 'not-linearizable' | 'unknown'
+  readonly conclusion: 'linearizable' | 'not-linearizable' | 'unknown'
   readonly operations: number
   /** The reason where the history is not well; null where it is. */
   readonly reason: string | null

@@ -10,7 +10,7 @@ import { outputOf } from '../../../sim/client/kv-operations.ts'
 import type { SimClient } from '../../../sim/client/sim-client.ts'
 import type { Link } from '../../../sim/kernel/connection.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
-import { STORE_DOOR } from '../../../sim/server/sim-data-server.ts'
+import { STORE_LISTENER } from '../../../sim/server/sim-data-server.ts'
 import type { ClientOperation } from './action.ts'
 import { operationText } from './action-text.ts'
 import { bytesText, shortened } from './value-text.ts'
@@ -65,7 +65,7 @@ export class VisitorClient {
     this.#weakNumber = options.weakNumber
   }
 
-  /** Must be called after each start of a life. */
+  /** Must be called after each start of an incarnation. */
   begin(): void {
     this.#lines = new Map()
     this.client.process.onCrash(() => {
@@ -90,7 +90,7 @@ export class VisitorClient {
       returnedMs: null,
       state: 'open',
       answer: null,
-      judged: strong,
+      checked: strong,
     })
     this.#open.add(id)
     process.note('invoke', () => `${id} ${operationText(operation)}`)
@@ -194,10 +194,10 @@ export class VisitorClient {
     const line = this.#network.dial(
       process,
       server,
-      STORE_DOOR,
+      STORE_LISTENER,
       {
-        onReceive: (body) => {
-          const batch = body as Batch
+        onReceive: (payload) => {
+          const batch = payload as Batch
           if (batch.type !== 'server') return
           for (const message of batch.messages) this.#waiting.get(message.call)?.done(message)
         },
@@ -206,7 +206,7 @@ export class VisitorClient {
           for (const waiting of [...this.#waiting.values()]) if (waiting.server === server) waiting.done(null)
         },
       },
-      `${process.name}.${process.life}-at`,
+      `${process.name}.${process.incarnation}-at`,
     )
     this.#lines.set(server, line)
     return line

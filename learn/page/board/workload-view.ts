@@ -36,7 +36,7 @@ function viewOf(
     returnedMs: end === undefined ? null : (end.time - startUs) / 1000,
     state: end === undefined ? 'open' : end.type === 'ok' ? 'ok' : end.type === 'fail' ? 'failed' : 'unknown',
     answer: end === undefined || end.type === 'invoke' ? null : answerOf(end),
-    judged: true,
+    checked: true,
   }
 }
 

@@ -1,6 +1,6 @@
 /** Describes packets of ZooKeeper's client protocol. */
 import { decodeNotification, decodeRequest, readReply } from '../../../protocol/zookeeper/packets.ts'
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { valueText } from './value-text.ts'
 import type { FieldView } from './view.ts'
 
@@ -19,22 +19,22 @@ const EVENTS: Readonly<Record<number, string>> = {
   4: 'children changed',
 }
 
-/** The whole packets of one body, without their lengths. */
-function packetsOf(body: unknown): Uint8Array[] {
-  if (!(body instanceof Uint8Array)) return []
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+/** The whole packets of one payload, without their lengths. */
+function packetsOf(payload: unknown): Uint8Array[] {
+  if (!(payload instanceof Uint8Array)) return []
+  const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const packets: Uint8Array[] = []
-  for (let at = 0; at + 4 <= body.length; ) {
+  for (let at = 0; at + 4 <= payload.length; ) {
     const length = view.getInt32(at)
-    if (length < 0 || at + 4 + length > body.length) break
-    packets.push(body.subarray(at + 4, at + 4 + length))
+    if (length < 0 || at + 4 + length > payload.length) break
+    packets.push(payload.subarray(at + 4, at + 4 + length))
     at += 4 + length
   }
   return packets
 }
 
-export function zookeeperWords(parcel: ParcelSight): Words {
-  const all = packetsOf(parcel.body).map((packet) => packetWords(parcel, packet))
+export function zookeeperWords(parcel: ParcelView): Words {
+  const all = packetsOf(parcel.payload).map((packet) => packetWords(parcel, packet))
   const shown = all.filter(({ routine }) => !routine)
   const first = shown[0] ?? all[0]
   if (first === undefined) return { kind: 'bytes', label: 'bytes', routine: false }
@@ -45,7 +45,7 @@ export function zookeeperWords(parcel: ParcelSight): Words {
   }
 }
 
-function packetWords(parcel: ParcelSight, packet: Uint8Array): Words {
+function packetWords(parcel: ParcelView, packet: Uint8Array): Words {
   try {
     return parcel.byDialler ? requestWords(packet) : replyWords(packet)
   } catch {
@@ -67,10 +67,10 @@ function requestWords(packet: Uint8Array): Words {
 function replyWords(packet: Uint8Array): Words {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
   if (view.getInt32(0) === 0) return { kind: 'connected', label: 'connected', routine: false }
-  const { header, body } = readReply(packet)
+  const { header, body: payload } = readReply(packet)
   if (header.xid === PING_XID) return { kind: 'pong', label: 'pong', routine: true }
   if (header.xid === NOTIFICATION_XID) {
-    const { type, path } = decodeNotification(body)
+    const { type, path } = decodeNotification(payload)
     return { kind: 'watch-event', label: `${EVENTS[type] ?? 'event'} ${path}`, routine: false }
   }
   return {
@@ -80,8 +80,8 @@ function replyWords(packet: Uint8Array): Words {
   }
 }
 
-export function zookeeperFields(parcel: ParcelSight): readonly FieldView[] {
-  return packetsOf(parcel.body).flatMap((packet) => {
+export function zookeeperFields(parcel: ParcelView): readonly FieldView[] {
+  return packetsOf(parcel.payload).flatMap((packet) => {
     try {
       return packetFields(parcel, packet)
     } catch {
@@ -90,7 +90,7 @@ export function zookeeperFields(parcel: ParcelSight): readonly FieldView[] {
   })
 }
 
-function packetFields(parcel: ParcelSight, packet: Uint8Array): FieldView[] {
+function packetFields(parcel: ParcelView, packet: Uint8Array): FieldView[] {
   const said = packetWords(parcel, packet)
   if (said.kind === 'connect' || said.kind === 'connected' || said.kind === 'bytes')
     return [{ name: said.kind, value: `${packet.length} bytes` }]

@@ -35,7 +35,7 @@ export const READS_AT_THE_TAIL: Chapter = {
     board({
       id: 'newest',
       title: 'Read anywhere, newest value',
-      watch: ['The dirty version at the head.', 'The two reads, and the verdict of the judge.'],
+      watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
       outcome: 'The first read returns 2, and the later one returns 1. This is not linearizable.',
       options: { mutant: 'dirty-reads' },
       actions: story,

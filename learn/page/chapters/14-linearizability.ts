@@ -13,7 +13,7 @@ const history = (
   kind: 'history',
   id: `history-${number}`,
   title: `History ${number}`,
-  watch: ['Decide for yourself before you ask the judge.'],
+  watch: ['Decide for yourself before you ask the checker.'],
   outcome,
   bars: rows.map(([client, kind, value, from, to]) => ({ client, kind, value, from, to })),
   expect,

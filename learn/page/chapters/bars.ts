@@ -48,9 +48,9 @@ export interface BarVerdict {
   readonly points: readonly { readonly index: number; readonly at: number }[]
 }
 
-export function judgeBars(bars: readonly Bar[]): BarVerdict {
+export function checkBars(bars: readonly Bar[]): BarVerdict {
   const [part] = check(operationsOfBars(bars), { model: 'register' }).parts
-  if (part !== undefined && part.judgement !== 'linearizable') {
+  if (part !== undefined && part.conclusion !== 'linearizable') {
     const why = (part.reason ?? '').replaceAll('(process ', '(')
     return { isLinearizable: false, why, culprits: (part.smallest ?? []).map(({ id }) => id), points: [] }
   }

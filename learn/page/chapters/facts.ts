@@ -91,9 +91,9 @@ export const took = (text: string, [leastMs, mostMs]: readonly [number, number])
       returnedMs !== null && returnedMs - calledMs >= leastMs && returnedMs - calledMs <= mostMs,
   )
 
-export const isLinearizable: Fact = (_, { judgement }) => judgement === 'linearizable'
+export const isLinearizable: Fact = (_, { conclusion }) => conclusion === 'linearizable'
 
-/** The judge marks exactly these operations. */
+/** The checker marks exactly these operations. */
 export const contradict =
   (...texts: readonly string[]): Fact =>
   (view, verdict) =>

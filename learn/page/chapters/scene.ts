@@ -1,7 +1,7 @@
 import { BEGIN_MS } from './actions.ts'
 import type { BoardScenario, StageScenario } from './chapter.ts'
 
-/** A story in pictures, of which no run is judged. */
+/** A story in pictures, of which no run is checked. */
 export const scene = (
   id: string,
   title: string,

@@ -7,10 +7,10 @@ import { outputOf } from '../../../sim/client/kv-operations.ts'
 import type { Waiter } from '../../../sim/client/sim-client.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import { CALM } from '../../../sim/cluster-shape.ts'
-import type { ParcelSight } from '../../../sim/kernel/parcel.ts'
+import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { raftEntryCount } from '../../../sim/quorum-groups.ts'
-import { type SimDataServer, STORE_DOOR } from '../../../sim/server/sim-data-server.ts'
+import { type SimDataServer, STORE_LISTENER } from '../../../sim/server/sim-data-server.ts'
 import { askedOf } from '../board/visitor-client.ts'
 import {
   type Conditions,
@@ -32,8 +32,8 @@ import {
   membersAt,
   type Purpose,
   type ShownLane,
-  type Sight,
   type Traffic,
+  type View,
 } from './record.ts'
 
 const STEP_MS = 50
@@ -65,7 +65,7 @@ export class Lane implements ShownLane {
     this.record = { requests: requestsOf(conditions), flights: [], answers: [], work: [], lineups: [] }
     this.cluster = new SimCluster({
       rng: new Rng(seed).fork('race'),
-      shape: { replication, servers: replicas, replicationFactor: replicas, clients: 2, turnUs: 20 },
+      shape: { replication, servers: replicas, replicationFactor: replicas, clients: 2, iterationUs: 20 },
       environment: {
         ...CALM,
         latencyUs: [delayUs, delayUs],
@@ -96,7 +96,7 @@ export class Lane implements ShownLane {
     return { members: membersAt(this.record, nowMs), flying }
   }
 
-  sightAt(nowMs: number): Sight {
+  viewAt(nowMs: number): View {
     const { record, conditions } = this
     return {
       ...this.trafficAt(nowMs),
@@ -160,7 +160,7 @@ export class Lane implements ShownLane {
       sent: (parcel) => this.#onParcel(parcel, 'from'),
       handles: (parcel) => {
         this.#onParcel(parcel, 'to')
-        return parcel.body
+        return parcel.payload
       },
       lost: () => {},
     }
@@ -171,10 +171,10 @@ export class Lane implements ShownLane {
   }
 
   /** Charges one end of a link for a parcel, and records the parcel when it leaves. */
-  #onParcel(parcel: ParcelSight, end: 'from' | 'to'): void {
-    if (parcel.door !== STORE_DOOR) return
+  #onParcel(parcel: ParcelView, end: 'from' | 'to'): void {
+    if (parcel.listener !== STORE_LISTENER) return
     const ends = { from: this.#names.indexOf(parcel.from), to: this.#names.indexOf(parcel.to) }
-    const contents = contentsOf(parcel.body as Batch)
+    const contents = contentsOf(parcel.payload as Batch)
     if (end === 'from') {
       const purpose = contents.find((each) => each.purpose !== 'other')?.purpose ?? 'other'
       const sentMs = this.#nowMs
@@ -258,7 +258,7 @@ function contentsOf(batch: Batch): Content[] {
     return batch.messages.map(({ type }) => CLIENT_CONTENTS[type] ?? { purpose: 'other', values: 0 })
   return batch.items.map(({ message }) => {
     const appended = message.type === 'append' ? message.entries.length : 0
-    const values = message.type === 'other' ? raftEntryCount(message.body) : appended
+    const values = message.type === 'other' ? raftEntryCount(message.payload) : appended
     return { purpose: values > 0 ? 'write' : 'other', values }
   })
 }

@@ -61,7 +61,7 @@ export interface Traffic {
 }
 
 /** Everything that a lane shows at one moment, except its chart. */
-export interface Sight extends Traffic {
+export interface View extends Traffic {
   readonly figures: Figures
   readonly busy: readonly Readonly<Record<Purpose, number>>[]
   /** The newest answer of each client. Null: it has not asked yet. */
@@ -75,7 +75,7 @@ export interface ShownLane {
   readonly recordedMs: number
   readonly record: Pick<LaneRecord, 'answers'>
   trafficAt(nowMs: number): Traffic
-  sightAt(nowMs: number): Sight
+  viewAt(nowMs: number): View
 }
 
 const BUSY_WINDOW_MS = 1000
@@ -135,7 +135,7 @@ export const membersAt = ({ lineups }: LaneRecord, nowMs: number): readonly numb
 export function clientAt(
   { answers, requests }: LaneRecord,
   { client, nowMs }: { client: number; nowMs: number },
-): Sight['clients'][number] {
+): View['clients'][number] {
   const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
   const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
   const last = given.at(-1)

@@ -5,12 +5,12 @@
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
 import { type ProtocolName, requestsOf } from './conditions.ts'
-import type { ShownLane, Sight } from './record.ts'
+import type { ShownLane, View } from './record.ts'
 
 export interface StillsLine {
   readonly protocol: ProtocolName
   /** One for each stop. */
-  readonly sights: readonly Sight[]
+  readonly views: readonly View[]
   /** The time of each request in whole ms, for the chart. Null: it got no answer. */
   readonly timesMs: readonly (number | null)[]
 }
@@ -19,17 +19,17 @@ export interface StillsLine {
 export function decodeStills({ conditions, stops }: RaceScenario, text: string): ShownLane[] {
   const requests = requestsOf(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, sights, timesMs } = JSON.parse(line) as StillsLine
+    const { protocol, views, timesMs } = JSON.parse(line) as StillsLine
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null
         return tookMs === null ? [] : [{ request, tookMs, atMs: request.atMs + tookMs }]
       })
       .sort((a, b) => a.atMs - b.atMs)
-    return sights.map((sight, i) => ({
+    return views.map((view, i) => ({
       ...{ protocol, conditions, record: { answers }, recordedMs: stops[i]?.atMs ?? -1 },
-      trafficAt: () => sight,
-      sightAt: () => sight,
+      trafficAt: () => view,
+      viewAt: () => view,
     }))
   })
 }

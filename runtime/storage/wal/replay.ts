@@ -90,7 +90,7 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
     if (offset < bytes.length) {
       if (index < files.length - 1)
         throw new WalCorruptError(file, offset, 'a record is invalid, and another segment follows')
-      tornTail = judgeEnd(bytes, { file, offset }, header)
+      tornTail = checkEnd(bytes, { file, offset }, header)
     }
     lastBytes = offset
   }
@@ -98,7 +98,7 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
 }
 
 /** Returns null if only zeros follow the last record. */
-function judgeEnd(
+function checkEnd(
   bytes: Buffer,
   { file, offset }: { readonly file: string; readonly offset: number },
   { format, salt }: { readonly format: number; readonly salt: number },

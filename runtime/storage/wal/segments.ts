@@ -97,7 +97,7 @@ export const needsReserve = (segment: OpenSegment): boolean =>
 /**
  * Writes zeros ahead of the records. Records that overwrite them are synced without a change of the file's
  * length in the journal of the file system: 1.5 times as many syncs a second, with two thirds of the
- * processor time. `ftruncate` alone gains little, because it allocates no blocks.
+ * CPU time. `ftruncate` alone gains little, because it allocates no blocks.
  *
  * A thread does the writing, because a write that makes a file longer waits for a running commit. Until it is
  * done, nobody may write after `reservedBytes`.

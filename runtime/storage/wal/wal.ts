@@ -50,7 +50,7 @@ export interface WalOptions {
   readonly onDurable?: (position: number) => void
   /**
    * Tells whether this thread may do a quick fdatasync itself. Handing it to another thread and back costs
-   * more processor time than the sync. Default: it never may.
+   * more CPU time than the sync. Default: it never may.
    */
   readonly mayBlock?: () => boolean
   /** Hears how long each fdatasync took. */
@@ -158,7 +158,7 @@ export class Wal {
     return this.#appended
   }
 
-  /** How often this life has waited for the disk. */
+  /** How often this incarnation has waited for the disk. */
   get syncs(): number {
     return this.#syncs
   }
@@ -195,7 +195,7 @@ export class Wal {
   }
 
   /**
-   * Adds a record to the log. All records of one turn of the event loop are one write and, for `sync`, one
+   * Adds a record to the log. All records of one iteration of the event loop are one write and, for `sync`, one
    * fdatasync. Records that are appended while that runs go together with the next.
    *
    * @param type - 0 to 255, opaque.
@@ -240,7 +240,7 @@ export class Wal {
   }
 
   /**
-   * Writes at once what would be written at the end of the turn. `sync` at least begins its fdatasync;
+   * Writes at once what would be written at the end of the iteration. `sync` at least begins its fdatasync;
    * the others report the records durable before this returns. It does nothing if only hints wait, or if an
    * fdatasync of `sync` is running: the records that wait go together with the next one.
    */

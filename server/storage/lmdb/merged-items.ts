@@ -63,7 +63,7 @@ function* newestVersions(
       }
       const newest = overlaid ?? below
       if (newest !== null) yield [least, newest]
-      // The cursor moves only now, because that ends the life of the row's value.
+      // The cursor moves only now, because that ends the incarnation of the row's value.
       if (stored !== null && below?.key === least) below = nextOf(stored)
     }
   } finally {

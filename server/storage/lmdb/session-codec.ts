@@ -1,23 +1,23 @@
 import type { SessionRecord } from '../../../chain/clean-store.ts'
 import { OPERATORS } from '../../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../../protocol/codec/command-fields.ts'
-import { beginBody } from '../../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
 import { asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
 
 /** Encodes a client session for the store. */
 export function encodeSession(record: SessionRecord): Uint8Array {
-  const body = beginBody()
-  body.count(record.session)
-  body.count(record.lastSeq)
-  body.list(record.origins, (to, { seq, origin }) => {
+  const payload = beginPayload()
+  payload.count(record.session)
+  payload.count(record.lastSeq)
+  payload.list(record.origins, (to, { seq, origin }) => {
     to.count(seq)
     to.count(origin.requestNumber)
     to.count(origin.answeredBelow)
     writeWriteResult(to, origin.result)
   })
-  if (record.owner !== OPERATORS) body.text(record.owner)
-  return body.end()
+  if (record.owner !== OPERATORS) payload.text(record.owner)
+  return payload.end()
 }
 
 export function decodeSession(bytes: Uint8Array): SessionRecord {

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
 import type { SessionRecord } from '../../../chain/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
@@ -146,7 +146,7 @@ async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: ()
     bytes += key.length + (item.value?.length ?? 0)
     if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
     keys = bytes = 0
-    await nextTurn()
+    await nextIteration()
   }
   for (const [session, record] of sessions) {
     if (record === null) writes.remove('sessions', orderedNumber(session))

@@ -104,8 +104,8 @@ function transactionLabel(
       .join(' '),
   ]
   const [compares, ...actions] = parts
-  const body = actions.filter((part) => part !== '').join('; ')
-  return `txn ${compares === '' ? '' : `if ${compares}: `}${body}${outcome(output)}`
+  const payload = actions.filter((part) => part !== '').join('; ')
+  return `txn ${compares === '' ? '' : `if ${compares}: `}${payload}${outcome(output)}`
 }
 
 function keyList(keys: readonly string[], values: readonly (KvVersioned | null)[] | undefined): string {

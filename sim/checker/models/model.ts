@@ -1,7 +1,7 @@
 import type { Machine } from '../machine.ts'
 import type { Operation } from '../operations.ts'
 
-/** Operations that are judged together: the operations of one key, or all. */
+/** Operations that are checked together: the operations of one key, or all. */
 export interface Part {
   readonly name: string
   readonly operations: readonly Operation[]

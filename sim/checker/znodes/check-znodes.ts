@@ -72,7 +72,7 @@ function checkTree(
   const wrong = found.outcome === 'not-linearizable' ? explain(operations, ordered, machine, found) : null
   return {
     name,
-    judgement: found.outcome,
+    conclusion: found.outcome,
     reason: found.limit ?? wrong?.reason ?? null,
     operations,
     longestPrefix: found.path.map((index) => ordered[index]?.id ?? -1),
@@ -160,7 +160,7 @@ function faultVerdict(operations: readonly ZnodeOperation[], fault: OrderFault):
     .sort((a, b) => zxidOf(a) - zxidOf(b))
   return {
     name: 'all',
-    judgement: 'not-linearizable',
+    conclusion: 'not-linearizable',
     reason: fault.reason,
     operations,
     longestPrefix: before.map(({ id }) => id),

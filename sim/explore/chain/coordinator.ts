@@ -70,8 +70,8 @@ export class Coordinator {
     const { config } = tree
     const reports = tree.reports
       .filter(({ epoch, server, incarnation }) => {
-        const life = memberOf(config, server) ?? (config.joining?.server === server ? config.joining : null)
-        return epoch === config.epoch && life?.incarnation === incarnation
+        const member = memberOf(config, server) ?? (config.joining?.server === server ? config.joining : null)
+        return epoch === config.epoch && member?.incarnation === incarnation
       })
       .sort((a, b) => (a.server < b.server ? -1 : 1))
     const servers = [...tree.servers].sort((a, b) => (a.server < b.server ? -1 : 1))

@@ -22,7 +22,7 @@
  * is covered by a state in which the same thing comes first, one place further on, so step 4 ends.
  *
  * Invariants do not look at holds, rounds or ended reads, and neither does the question of what heals. So
- * nothing that is judged is lost. Only the number of steps to it may grow, by the holds.
+ * nothing that is checked is lost. Only the number of steps to it may grow, by the holds.
  */
 import { type Row, TIMES, TIMES_MAX } from './row.ts'
 
@@ -32,7 +32,7 @@ interface CoveringOptions {
   readonly holds: number
   /** Returns the things that can go on by themselves, in the order in which they do. */
   readonly things: (state: Int32Array) => readonly number[]
-  readonly withoutEndedReads: (judged: number) => number
+  readonly withoutEndedReads: (checked: number) => number
 }
 
 const TIMES_MASK = 15 << TIMES
@@ -47,16 +47,16 @@ export class Covering {
 
   isCovered(state: Int32Array, isVisited: (other: Int32Array) => boolean): boolean {
     const { row, things, withoutEndedReads } = this.#options
-    const { judgeAt, budgetAt, heldAt } = row
+    const { checkAt, budgetAt, heldAt } = row
     if (this.#other.length !== state.length) this.#other = new Int32Array(state.length)
     const other = this.#other
     other.set(state)
-    const [judged, budget, held] = [state[judgeAt] ?? 0, state[budgetAt] ?? 0, state[heldAt] ?? 0]
-    const readless = withoutEndedReads(judged)
+    const [checked, budget, held] = [state[checkAt] ?? 0, state[budgetAt] ?? 0, state[heldAt] ?? 0]
+    const readless = withoutEndedReads(checked)
     const order = held === 0 ? [] : things(state)
     const first = firstOf(order, held)
-    for (const judge of readless === judged ? [judged] : [judged, readless]) {
-      other[judgeAt] = judge
+    for (const judge of readless === checked ? [checked] : [checked, readless]) {
+      other[checkAt] = judge
       for (let times = (budget & TIMES_MASK) >> TIMES; times <= TIMES_MAX; times++) {
         other[budgetAt] = (budget & ~TIMES_MASK) | (times << TIMES)
         // Tries every subset of the held things, the whole set included.

@@ -25,12 +25,12 @@ import { asItIs, LocalStates, type Sizes, type Wrap } from '../local-states.ts'
 import { Queues } from '../queues.ts'
 import { Broken, brokenBy, type Model, type Wrong } from '../search.ts'
 import { code, KIND, thingOf, titleOf } from './actions.ts'
+import { Checker } from './checker.ts'
 import { Coordinator } from './coordinator.ts'
 import { Covering } from './covering.ts'
-import { Judge } from './judge.ts'
 import { type ChainParts, Possible, type ServerStates } from './possible.ts'
 import { Prefixes } from './prefixes.ts'
-import { CRASHES, HASTES, LAPSES, RESTARTS, Row, TIMES, TIMES_MAX } from './row.ts'
+import { CRASHES, HASTES, PARTITIONS, RESTARTS, Row, TIMES, TIMES_MAX } from './row.ts'
 import { CHAIN_SCOPE, type ChainScope } from './scope.ts'
 import { CHAIN, serverMachine } from './server.ts'
 import { Steps } from './steps.ts'
@@ -49,7 +49,7 @@ export class ChainModel implements Model {
   readonly #possible: Possible
   readonly #prefixes: Prefixes
   readonly #coordinator: Coordinator
-  readonly #judge = new Judge()
+  readonly #judge = new Checker()
   readonly #covering: Covering
   readonly #steps: Steps
   readonly #initial: Int32Array
@@ -92,7 +92,7 @@ export class ChainModel implements Model {
       row: this.#row,
       holds: this.#scope.holds ?? 0,
       things: (state) => this.#possible.progress(state).map(thingOf),
-      withoutEndedReads: (judged) => this.#judge.withoutEndedReads(judged),
+      withoutEndedReads: (checked) => this.#judge.withoutEndedReads(checked),
     })
     this.#steps = new Steps(parts, this.#possible, this.#packets)
     this.#initial = this.#begin()
@@ -108,7 +108,7 @@ export class ChainModel implements Model {
 
   /** The beginning: every member has been told of the first configuration, and all links stand. */
   #begin(): Int32Array {
-    const { members, writes, crashes, lapses, restarts, hasty } = this.#scope
+    const { members, writes, crashes, partitions, restarts, hasty } = this.#scope
     const config: ChainConfig = {
       chain: CHAIN,
       epoch: asEpoch(1),
@@ -122,10 +122,10 @@ export class ChainModel implements Model {
     const state = this.#steps.next
     for (let i = 0; i < this.#count; i++) state[i] = this.#locals.root(i)
     state[this.#row.treeAt] = this.#coordinator.intern({ config, servers, reports: [] })
-    state[this.#row.judgeAt] = this.#judge.begin(writes)
+    state[this.#row.checkAt] = this.#judge.begin(writes)
     state[this.#row.budgetAt] =
       (crashes << CRASHES) |
-      (lapses << LAPSES) |
+      (partitions << PARTITIONS) |
       (restarts << RESTARTS) |
       (hasty << HASTES) |
       (TIMES_MAX << TIMES)

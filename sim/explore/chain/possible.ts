@@ -3,9 +3,9 @@ import type { ServerId } from '../../../protocol/ids.ts'
 import type { LocalStates } from '../local-states.ts'
 import type { Queues } from '../queues.ts'
 import { code, KIND, thingOf } from './actions.ts'
+import type { Checker } from './checker.ts'
 import type { Coordinator } from './coordinator.ts'
-import type { Judge } from './judge.ts'
-import { at, CRASHES, HASTES, LAPSES, leftOf, RESTARTS, type Row, TIMES } from './row.ts'
+import { at, CRASHES, HASTES, leftOf, PARTITIONS, RESTARTS, type Row, TIMES } from './row.ts'
 import type { ChainScope } from './scope.ts'
 import {
   namesServer,
@@ -28,10 +28,10 @@ export interface ChainParts {
   readonly locals: ServerStates
   readonly queues: Queues
   readonly coordinator: Coordinator
-  readonly judge: Judge
+  readonly judge: Checker
 }
 
-interface ServerLives {
+interface ServerIncarnations {
   readonly lives: readonly number[]
   readonly named: readonly boolean[]
 }
@@ -40,7 +40,7 @@ interface ServerLives {
 export class Possible {
   readonly #parts: ChainParts
   readonly #row: Row
-  readonly #places: (ServerLives | undefined)[] = []
+  readonly #places: (ServerIncarnations | undefined)[] = []
 
   constructor(parts: ChainParts) {
     this.#parts = parts
@@ -56,7 +56,7 @@ export class Possible {
     const progress = this.progress(state)
     const quiet = progress.length === 0
     const actions = this.#parts.scope.holds === null ? progress : this.#inOrder(state, progress)
-    const { writes, reads } = this.#parts.judge.record(at(state, this.#row.judgeAt))
+    const { writes, reads } = this.#parts.judge.record(at(state, this.#row.checkAt))
     const budget = at(state, this.#row.budgetAt)
     for (let i = 0; i < this.#row.servers; i++) {
       const server = this.#server(state, i)
@@ -70,8 +70,8 @@ export class Possible {
       if (server.takesReads && reads.length < this.#parts.scope.reads) actions.push(code(KIND.READ, i))
       if (leftOf(budget, CRASHES) > 0) actions.push(code(KIND.CRASH, i))
       if (leftOf(budget, HASTES) > 0 && server.config !== null) actions.push(code(KIND.HASTY, i))
-      if (leftOf(budget, LAPSES) > 0 && !this.#row.isLapsed(state, i) && server.config !== null)
-        actions.push(code(this.#parts.endsSessionsEarly ? KIND.EXPIRE : KIND.LAPSE, i))
+      if (leftOf(budget, PARTITIONS) > 0 && !this.#row.isExpired(state, i) && server.config !== null)
+        actions.push(code(this.#parts.endsSessionsEarly ? KIND.EXPIRE : KIND.PARTITION, i))
       if (leftOf(budget, RESTARTS) > 0 && !this.#isRegistered(state, i)) actions.push(code(KIND.RENEW, i))
     }
     if (quiet && leftOf(budget, TIMES) > 0 && this.unfinished(state) !== null) actions.push(code(KIND.TIME))
@@ -126,10 +126,10 @@ export class Possible {
   }
 
   /**
-   * Reads from the coordinator's state which life of each server is registered, and whether the configuration
+   * Reads from the coordinator's state which incarnation of each server is registered, and whether the configuration
    * names it.
    */
-  #placesOf(tree: number): ServerLives {
+  #placesOf(tree: number): ServerIncarnations {
     const known = this.#places[tree]
     if (known !== undefined) return known
     const { config, servers } = this.#parts.coordinator.tree(tree)
@@ -141,7 +141,7 @@ export class Possible {
 
   /** A session ends only after its lease (ARCHITECTURE §5). */
   mayExpire(state: Int32Array, server: number): boolean {
-    return !this.#server(state, server).up || this.#row.isLapsed(state, server)
+    return !this.#server(state, server).up || this.#row.isExpired(state, server)
   }
 
   /** Whether the newest configuration names the server, or the one that the server knows. */
@@ -154,7 +154,7 @@ export class Possible {
   /** The reason why the chain is not whole or a client is not answered; null: there is none. */
   unfinished(state: Int32Array): string | null {
     const tree = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
-    const record = this.#parts.judge.record(at(state, this.#row.judgeAt))
+    const record = this.#parts.judge.record(at(state, this.#row.checkAt))
     return unfinished(tree, record, new Map(this.#parts.ids.map((id, i) => [id, this.#server(state, i)])))
   }
 }

@@ -2,11 +2,11 @@
 
 /** The budgets that are left, in four bits each, and the servers that have lost their lease. */
 export const CRASHES = 0
-export const LAPSES = 4
+export const PARTITIONS = 4
 export const RESTARTS = 8
 export const HASTES = 12
 export const TIMES = 16
-export const LAPSED = 20
+export const EXPIRED = 20
 export const leftOf = (budget: number, which: number): number => (budget >> which) & 15
 
 /** Number of rounds in which nothing but time passes. After them everything must be well again. */
@@ -19,7 +19,7 @@ export class Row {
   readonly servers: number
   readonly width: number
   readonly treeAt: number
-  readonly judgeAt: number
+  readonly checkAt: number
   readonly budgetAt: number
   /** Place of the held things, with a bit for each. */
   readonly heldAt: number
@@ -28,7 +28,7 @@ export class Row {
   constructor(servers: number) {
     this.servers = servers
     this.treeAt = servers + servers * servers
-    this.judgeAt = this.treeAt + 1
+    this.checkAt = this.treeAt + 1
     this.budgetAt = this.treeAt + 2
     this.heldAt = this.treeAt + 3
     this.holdsLeftAt = this.treeAt + 4
@@ -39,7 +39,7 @@ export class Row {
     return this.servers * (1 + from) + to
   }
 
-  isLapsed(state: Int32Array, server: number): boolean {
-    return ((at(state, this.budgetAt) >> (LAPSED + server)) & 1) === 1
+  isExpired(state: Int32Array, server: number): boolean {
+    return ((at(state, this.budgetAt) >> (EXPIRED + server)) & 1) === 1
   }
 }

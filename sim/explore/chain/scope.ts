@@ -10,7 +10,7 @@ export interface ChainScope {
    * Number of leases that may run out while the server lives. The server is then cut off from the
    * coordinator.
    */
-  readonly lapses: number
+  readonly partitions: number
   /** Number of spare servers, which the manager wants in the chain from the beginning. */
   readonly joins: number
   /** Number of turns of the chain that an operator's order for another head needs at the beginning. */
@@ -38,7 +38,7 @@ export const CHAIN_SCOPE: ChainScope = {
   writes: 2,
   reads: 1,
   crashes: 1,
-  lapses: 0,
+  partitions: 0,
   joins: 1,
   turns: 0,
   restarts: 0,

@@ -4,7 +4,14 @@ import { Delegations } from '../../../chain/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { Log } from '../../../chain/log.ts'
-import { createReplica, isHead, isTail, leaseLives, type Replica, selfMember } from '../../../chain/state.ts'
+import {
+  createReplica,
+  isHead,
+  isLeaseValid,
+  isTail,
+  type Replica,
+  selfMember,
+} from '../../../chain/state.ts'
 import { type Addressee, type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
@@ -36,7 +43,7 @@ export const KEY = asKey('k')
 
 /** An event that may happen to one server. */
 export type ServerEvent =
-  /** One turn: the event, and then the end of the turn. */
+  /** One iteration: the event, and then the end of the iteration. */
   | { readonly type: 'step'; readonly event: ReplicaEvent }
   | { readonly type: 'sync' }
   | { readonly type: 'flush-store' }
@@ -115,7 +122,7 @@ interface ServerOptions {
   readonly limits: Partial<ChainLimits>
   /**
    * False: no server ever starts again. Then only what has surely survived matters of a dead server's disk,
-   * to the judge.
+   * to the checker.
    */
   readonly restarts: boolean
   /** The rule that each server breaks. */
@@ -156,7 +163,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: ageAtTick(retryMs),
-      // Unlike the question to the tail, the one for slots is looked at in every turn.
+      // Unlike the question to the tail, the one for slots is looked at in every iteration.
       question: (value) => {
         const question = value as Replica['question'] | Replica['slots']['question'] | number
         const isForSlots = typeof question === 'object' && question !== null && 'isOpen' in question
@@ -168,7 +175,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       ackedAt: age(heartbeatMs),
       since: age(stallMs),
       leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
-      sessionsScannedAt: 'skip', // no session lapses so soon
+      sessionsScannedAt: 'skip', // no session expires so soon
       sessionHeard: 'skip',
       background: 'skip', // no key expires here, and no collection ends
       verdicts: 'skip',
@@ -220,8 +227,8 @@ export function serverMachine(
       // Nobody will read this disk, and it has nothing left to sync.
       if (options.durability === 'sync' && !options.restarts)
         return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
-      // This server is dead for ever. Only the judge still reads its state: it asks what a power cut would
-      // leave (`surviving`), and `incarnation` says which life is meant. Everything else is forgotten.
+      // This server is dead for ever. Only the checker still reads its state: it asks what a power cut would
+      // leave (`surviving`), and `incarnation` says which incarnation is meant. Everything else is forgotten.
       if (replica === null && !options.restarts) {
         const { epochs, base } = log.surviving
         return plainText({ dead: [...epochs], base, incarnation })
@@ -229,7 +236,7 @@ export function serverMachine(
       const disk = {
         records: log.records,
         durable: log.durablePosition,
-        lifeStart: log.lifeStart,
+        incarnationStart: log.incarnationStart,
         stored: [contentOf(store), store.hasUnflushed ? contentOf(store.flushed) : 'same'],
       }
       return canonicalText({ replica, disk, incarnation, flushes }, rulesAt(node.nowMs))
@@ -396,7 +403,7 @@ function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSum
   if (replica === null) return down
   const member = selfMember(replica)
   const takesReads = replica.serving && member !== null && !member.leaving
-  const mayAnswer = leaseLives(replica) || ignoresLease === 'always'
+  const mayAnswer = isLeaseValid(replica) || ignoresLease === 'always'
   const clean = isTail(replica) || !replica.log.isDirty(KEY)
   const { memberEpoch } = replica.store.meta
   return {
@@ -406,7 +413,7 @@ function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSum
     epoch: replica.config?.epoch ?? 0,
     named: replica.config !== null && namesServer(replica.config, node.id),
     serving: replica.serving,
-    leased: leaseLives(replica),
+    leased: isLeaseValid(replica),
     takesWrites: isHead(replica) && replica.serving,
     takesReads,
     answersAt: takesReads && mayAnswer && clean ? replica.log.commit.seq : -1,

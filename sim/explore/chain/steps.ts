@@ -18,7 +18,7 @@ import { Broken } from '../search.ts'
 import { KIND } from './actions.ts'
 import { printEffects, printEvent } from './describe.ts'
 import type { ChainParts, Possible } from './possible.ts'
-import { at, CRASHES, HASTES, LAPSED, LAPSES, leftOf, RESTARTS, TIMES } from './row.ts'
+import { at, CRASHES, EXPIRED, HASTES, leftOf, PARTITIONS, RESTARTS, TIMES } from './row.ts'
 import { KEY, RETRY_MS, type ServerEffects, type ServerEvent, type ServerSummary } from './server.ts'
 
 /** The packet that tells a server that a link is gone. */
@@ -49,11 +49,11 @@ export class Steps {
   set #tree(tree: number) {
     this.next[this.#parts.row.treeAt] = tree
   }
-  get #judged(): number {
-    return at(this.next, this.#parts.row.judgeAt)
+  get #checked(): number {
+    return at(this.next, this.#parts.row.checkAt)
   }
-  set #judged(judged: number) {
-    this.next[this.#parts.row.judgeAt] = judged
+  set #checked(checked: number) {
+    this.next[this.#parts.row.checkAt] = checked
   }
   get #budget(): number {
     return at(this.next, this.#parts.row.budgetAt)
@@ -101,7 +101,7 @@ export class Steps {
         this.#plan()
         break
       case KIND.EXPIRE:
-        if (!this.#possible.mayExpire(next, a)) this.#spend(LAPSES)
+        if (!this.#possible.mayExpire(next, a)) this.#spend(PARTITIONS)
         this.#tree = coordinator.expire(this.#tree, this.#id(a))
         break
       case KIND.WRITE:
@@ -129,10 +129,10 @@ export class Steps {
         this.#spend(CRASHES)
         this.#crash(a)
         break
-      case KIND.LAPSE:
-        this.#spend(LAPSES)
-        this.#budget |= 1 << (LAPSED + a)
-        this.#step(a, 'lapse', { type: 'lease', untilMs: asMillis(0) })
+      case KIND.PARTITION:
+        this.#spend(PARTITIONS)
+        this.#budget |= 1 << (EXPIRED + a)
+        this.#step(a, 'expire-lease', { type: 'lease', untilMs: asMillis(0) })
         break
       case KIND.START:
         this.#spend(RESTARTS)
@@ -213,14 +213,14 @@ export class Steps {
 
   #register(server: number): void {
     const { incarnation, holds } = this.#server(server)
-    this.#budget &= ~(1 << (LAPSED + server))
+    this.#budget &= ~(1 << (EXPIRED + server))
     const registered = { server: this.#id(server), incarnation, holds }
     this.#tree = this.#parts.coordinator.register(this.#tree, registered)
   }
 
   #write(server: number): void {
-    const { id, write } = this.#parts.judge.sendWrite(this.#judged)
-    this.#judged = id
+    const { id, write } = this.#parts.judge.sendWrite(this.#checked)
+    this.#checked = id
     const value = Uint8Array.of(write)
     this.#step(server, `write ${write}`, {
       type: 'write',
@@ -232,8 +232,8 @@ export class Steps {
   }
 
   #read(server: number): void {
-    const { id, request } = this.#parts.judge.sendRead(this.#judged)
-    this.#judged = id
+    const { id, request } = this.#parts.judge.sendRead(this.#checked)
+    this.#checked = id
     this.#step(server, `read ${request}`, {
       type: 'read',
       request: asRequestId(request),
@@ -249,7 +249,7 @@ export class Steps {
   #crash(server: number): void {
     const { waiting } = this.#server(server)
     this.#do(server, 'crash', { type: 'crash' })
-    this.#judged = this.#parts.judge.lose(this.#judged, (one) => waiting.includes(one))
+    this.#checked = this.#parts.judge.lose(this.#checked, (one) => waiting.includes(one))
     for (let other = 0; other < this.#count; other++) {
       if (other === server) continue
       this.next[this.#parts.row.link(other, server)] = 0
@@ -264,7 +264,7 @@ export class Steps {
 
   // Events.
 
-  /** Hands an event to a replica, as one turn of its server. */
+  /** Hands an event to a replica, as one iteration of its server. */
   #step(server: number, name: string, event: ReplicaEvent): void {
     this.#move(
       server,
@@ -299,13 +299,13 @@ export class Steps {
         this.#tree = coordinator.report(this.#tree, effect.report)
         return
       case 'reply':
-        this.#judged = judge.reply(this.#judged, effect.request, effect.result)
+        this.#checked = judge.reply(this.#checked, effect.request, effect.result)
         return
       case 'to-chain':
         throw new Broken(`there is no chain ${effect.chain}`)
       case 'committed': {
-        const { id, isNew } = judge.committed(this.#judged, effect.entry)
-        this.#judged = id
+        const { id, isNew } = judge.committed(this.#checked, effect.entry)
+        this.#checked = id
         if (isNew) this.#checkDurable(server, effect.entry)
         return
       }
@@ -314,7 +314,7 @@ export class Steps {
     }
   }
 
-  // Judgement.
+  // Conclusion.
 
   #checkDurable(server: number, entry: Position): void {
     checkSurvives(entry, this.#id(server), this.#server(server).config, (member) => {
@@ -337,6 +337,6 @@ export class Steps {
   }
 
   #seen(server: number, commit: number): void {
-    this.#judged = this.#parts.judge.seen(this.#judged, this.#id(server), commit)
+    this.#checked = this.#parts.judge.seen(this.#checked, this.#id(server), commit)
   }
 }

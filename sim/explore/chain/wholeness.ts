@@ -1,8 +1,8 @@
 /** Decides when a chain has nothing left to do. */
 import type { Member } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
+import { READ_REQUESTS_FROM, type Record } from './checker.ts'
 import type { Tree } from './coordinator.ts'
-import { READ_REQUESTS_FROM, type Record } from './judge.ts'
 import type { ServerSummary } from './server.ts'
 
 type Servers = ReadonlyMap<ServerId, ServerSummary>

@@ -59,7 +59,7 @@ export interface Server {
 
 export type Reply = Extract<ServerEffects['others'][number], { type: 'reply' }>
 
-/** The events that the chains tell their clients and the judge. */
+/** The events that the chains tell their clients and the checker. */
 export interface Witness {
   onReply(server: Server, reply: Reply): void
   onDeath(server: Server): void
@@ -78,7 +78,7 @@ export class Chains {
   readonly locals: ServerStates
   /** Lines that describe the present step; null: nobody reads them. */
   lines: string[] | null = null
-  /** Null while the beginning is prepared: nothing moves yet, and nothing is judged. */
+  /** Null while the beginning is prepared: nothing moves yet, and nothing is checked. */
   witness: Witness | null = null
   readonly #scope: MoveScope
   readonly #ids: readonly ServerId[]
@@ -396,7 +396,7 @@ function newChain(id: ChainId, ids: readonly ServerId[], slots: ChainConfig['slo
   const coordinator = new Coordinator({ replication: ids.length, broken: {} })
   const incarnation = asIncarnation(1)
   const members = ids.map((server) => ({ server, incarnation, serving: true, leaving: false }))
-  // Before a chain's first move, only the server's door checks the slots. There is no door here.
+  // Before a chain's first move, only the server's listener checks the slots. There is no listener here.
   const moved = { number: 0, with: id }
   const config = { chain: id, epoch: asEpoch(1), members, joining: null, slots, moved }
   const servers = ids.map((server) => ({ server, incarnation, holds: null }))

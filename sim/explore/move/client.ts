@@ -31,42 +31,42 @@ export interface Try {
 }
 
 /** The effects of a client's last step. If both are null, it pauses. */
-export interface ClientDeed {
+export interface ClientFault {
   sent: Try | null
   result: OperationResult | null
 }
 
 export interface ClientNode {
   state: ClientState
-  deed: ClientDeed
+  fault: ClientFault
 }
 
 /** The number of a root is the client's session, which both chains have opened before. */
-export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientDeed> = {
+export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
     const state = createClientState({ ...options, limits: CLIENT_LIMITS })
     for (const chain of CHAINS) sessionOf(state, chain).open(asSessionId(session))
-    return { state, deed: { sent: null, result: null } }
+    return { state, fault: { sent: null, result: null } }
   },
   apply(node, news) {
-    const { sent } = node.deed
+    const { sent } = node.fault
     const state = {
       ...node.state,
       routing: new Routing({ zone: null, rng: node.state.rng, clusterId: null }),
     }
     node.state = state
-    node.deed = { sent: null, result: null }
+    node.fault = { sent: null, result: null }
     const map = { clusterId: 'explored', chains: news.chains, addresses: {} }
-    step(state, heard(state, { type: 'map-reply', call: 0, map }), outboxOf(node.deed))
-    step(state, eventOf(state, news, sent), outboxOf(node.deed))
+    step(state, heard(state, { type: 'map-reply', call: 0, map }), outboxOf(node.fault))
+    step(state, eventOf(state, news, sent), outboxOf(node.fault))
     return null
   },
   // Left out: the map, which comes anew with each event, and what only decides how long a pause is.
-  canonical: ({ state, deed }) =>
+  canonical: ({ state, fault }) =>
     plainText([
-      deed.result,
-      deed.sent && { to: deed.sent.to, ...deed.sent.message, call: 0 },
+      fault.result,
+      fault.sent && { to: fault.sent.to, ...fault.sent.message, call: 0 },
       [...state.sessions.values()].map((session) =>
         session.identity(asSessionId(0), asRequestNumber(0), null),
       ),
@@ -76,7 +76,7 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientDeed> = {
         return [operation, phase, chain, requestNumber, phase === 'in-flight' && epoch, isInDoubt]
       }),
     ]),
-  summarize: ({ deed }) => deed,
+  summarize: ({ fault }) => fault,
 }
 
 const heard = ({ nowMs }: ClientState, message: ServerMessage): ClientEvent => ({
@@ -110,12 +110,12 @@ function eventOf(state: ClientState, cause: ClientCause, sent: Try | null): Clie
   return heard(state, { type: 'write-reply', call, result })
 }
 
-const outboxOf = (deed: ClientDeed): ClientOutbox => ({
+const outboxOf = (fault: ClientFault): ClientOutbox => ({
   send(to, message) {
-    if (message.type === 'write') deed.sent = { to, message }
+    if (message.type === 'write') fault.sent = { to, message }
   },
   complete(_, result) {
-    deed.result = result
+    fault.result = result
   },
   fail(_, error) {
     throw error

@@ -1,4 +1,4 @@
-/** The writes and reads of the exploration, and the judgement of their answers. */
+/** The writes and reads of the exploration, and the conclusion of their answers. */
 import { OPERATORS } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
@@ -21,7 +21,7 @@ import {
 import {
   CLIENT,
   type ClientCause,
-  type ClientDeed,
+  type ClientFault,
   type ClientNews,
   type ClientNode,
   type Try,
@@ -46,7 +46,7 @@ export class Requests implements Witness {
   readonly #read: Readonly<Record<'server' | 'counter' | 'least', Cell>>
   /** Tries that their client has given up, and that may still arrive. */
   readonly #late: Cell
-  readonly #clients: LocalStates<ClientNode, ClientNews, null, ClientDeed>
+  readonly #clients: LocalStates<ClientNode, ClientNews, null, ClientFault>
   readonly #queues = new Queues()
   readonly #causes = new Interner<ClientCause>()
   readonly #tries = new Interner<Try['message']>()
@@ -227,7 +227,7 @@ export class Requests implements Witness {
     return shown
   }
 
-  // Judgement.
+  // Conclusion.
 
   #ownerOf(counter: Counter): Chain {
     return counter === this.#counters[0] ? this.#chains.owner : this.#chains.pair[0]

@@ -69,7 +69,7 @@ const LIMITS: RaftLimits = {
   electionTicksMin: 3,
   electionTicksMax: 4,
 }
-/** Every member waits as long as it may: the exploration, not the dice, chooses who campaigns first. */
+/** Every member waits as long as it may: the exploration, not the rng, chooses who campaigns first. */
 const RNG = { next: () => 0.999 }
 
 /**
@@ -81,7 +81,7 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
     properties: {
       rng: 'skip',
       limits: 'skip',
-      life: 'skip', // only reads need it, and there are none
+      incarnation: 'skip', // only reads need it, and there are none
       write: ahead,
       after: ahead,
       voteWrite: ahead,

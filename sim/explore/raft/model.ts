@@ -261,8 +261,8 @@ export class RaftModel implements Model {
     }
     const [who, now] = [this.#ids[member] ?? '', this.#member(this.after, member)]
     this.#lines?.push(`    ${printSummary(now)}`)
-    if (now.role === 'leader') this.#judgeLeader(who, now)
-    for (const entry of applied) this.#judgeApplied(who, now, entry)
+    if (now.role === 'leader') this.#checkLeader(who, now)
+    for (const entry of applied) this.#checkApplied(who, now, entry)
     if (now.text === before.text) return
     for (let other = 0; other < this.#count; other++) {
       const { log } = this.#member(this.after, other)
@@ -270,7 +270,7 @@ export class RaftModel implements Model {
     }
   }
 
-  #judgeLeader(who: string, { term, log }: MemberSummary): void {
+  #checkLeader(who: string, { term, log }: MemberSummary): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
     checkOnlyLeader(who, term, history.leaders[term])
     if (term in history.leaders) return
@@ -279,7 +279,7 @@ export class RaftModel implements Model {
   }
 
   /** StateMachineSafety (Raft §5.4.3), and that what is committed would survive a power cut of everything. */
-  #judgeApplied(who: string, { term }: MemberSummary, entry: LogEntry): void {
+  #checkApplied(who: string, { term }: MemberSummary, entry: LogEntry): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
     if (isSameEntry(entry, history.committed[entry.index - 1]?.entry)) return
     if (entry.index !== history.committed.length + 1) {

@@ -1,4 +1,4 @@
-/** The parts that were judged by themselves: those that failed first, found by name. */
+/** The parts that were checked by themselves: those that failed first, found by name. */
 import { add } from './elements.ts'
 import { count, data, find, state } from './state.ts'
 
@@ -19,7 +19,7 @@ export function drawParts(show: (part: number) => void): void {
   filter.hidden = data.parts.length <= FILTERED_MIN
   const wanted = filter.value.toLowerCase()
   const found = data.parts
-    .map((part, i) => ({ part, i, ...LOOKS[part.judgement] }))
+    .map((part, i) => ({ part, i, ...LOOKS[part.conclusion] }))
     .filter(({ part }) => part.name.toLowerCase().includes(wanted))
     .sort((a, b) => a.rank - b.rank || a.i - b.i)
   const list = find('part-list')
@@ -29,7 +29,7 @@ export function drawParts(show: (part: number) => void): void {
     button.type = 'button'
     button.title = part.name
     button.ariaPressed = String(i === state.part)
-    button.ariaLabel = `${part.name}, ${part.judgement.replace('-', ' ')}, ${part.operations} operations`
+    button.ariaLabel = `${part.name}, ${part.conclusion.replace('-', ' ')}, ${part.operations} operations`
     add(button, 'i', '', mark).ariaHidden = 'true'
     add(button, 'span', '', part.name)
     add(button, 'small', '', count(part.operations))

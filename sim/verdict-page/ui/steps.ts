@@ -46,7 +46,7 @@ export function drawStepsHead(): void {
 export function drawSteps(): void {
   const shown = view()
   const { list } = shown
-  const [first, last] = state.printing ? printedPart(shown) : partInSight(list.length)
+  const [first, last] = state.printing ? printedPart(shown) : partInView(list.length)
   const rows = find('rows')
   rows.style.height = `${list.length * STEP_HEIGHT}px`
   rows.textContent = ''
@@ -60,7 +60,7 @@ export function drawSteps(): void {
   else steps.setAttribute('aria-activedescendant', active.id)
 }
 
-function partInSight(length: number): readonly [number, number] {
+function partInView(length: number): readonly [number, number] {
   const first = Math.max(0, Math.floor(steps.scrollTop / STEP_HEIGHT) - 3)
   return [first, Math.min(length, first + Math.ceil(steps.clientHeight / STEP_HEIGHT) + 7)]
 }

@@ -269,7 +269,7 @@ describe('a broken connection', () => {
       (xid: number) => encodeReply({ xid: xid + 1, zxid: 1, err: 0 }, { type: 'delete' }),
     ],
     ['a reply to nobody', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
-    ['a body that ends early', (xid: number) => encodeReply({ xid, zxid: 1, err: 0 }, { type: 'ping' })],
+    ['a payload that ends early', (xid: number) => encodeReply({ xid, zxid: 1, err: 0 }, { type: 'ping' })],
     ['a length that cannot be', () => Uint8Array.of(0xff, 0xff, 0xff, 0)],
   ])('%s ends the connection, and the requests on it are lost', async (_, answer) => {
     const client = open()

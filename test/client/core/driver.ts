@@ -14,7 +14,7 @@ export type Sent = { readonly to: string; readonly message: ClientMessage }
 /** `Omit` for each member of a union. */
 type Timeless<Union> = Union extends unknown ? Omit<Union, 'nowMs'> : never
 
-/** Steps one client's core by hand: no clock, no network, no dice. */
+/** Steps one client's core by hand: no clock, no network, no rng. */
 export class Driver implements ClientOutbox {
   readonly state: ClientState
   nowMs = 1_000

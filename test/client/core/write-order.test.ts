@@ -105,13 +105,13 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expect(driver.errors.get(id)?.message).toContain('an earlier write has not ended in 500 ms')
   })
 
-  test('a new session numbers the writes in their order, whichever hears of the lapse first', () => {
+  test('a new session numbers the writes in their order, whichever hears of the expire first', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
     const [first, second] = driver.take() as [Sent, Sent]
-    driver.fails(second, 'SESSION_LAPSED')
-    driver.fails(first, 'SESSION_LAPSED')
+    driver.fails(second, 'SESSION_EXPIRED')
+    driver.fails(first, 'SESSION_EXPIRED')
     driver.written(200)
     sent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })

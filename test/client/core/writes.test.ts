@@ -93,10 +93,10 @@ describe('exactly-once sessions', () => {
     expect(driver.state.calls.size).toBe(0)
   })
 
-  test('a lapsed session: a write that was never tried goes on in a new one', () => {
+  test('an expired session: a write that was never tried goes on in a new one', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
-    driver.fails(driver.takeOne(), 'SESSION_LAPSED')
+    driver.fails(driver.takeOne(), 'SESSION_EXPIRED')
     const opening = driver.written(300)
     expect(opening.message).toMatchObject({ command: { type: 'open-session' } })
     const again = driver.written(301)
@@ -104,7 +104,7 @@ describe('exactly-once sessions', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('a lapsed session: a write that was tried before ends as indefinite', () => {
+  test('an expired session: a write that was tried before ends as indefinite', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.take()
@@ -112,14 +112,14 @@ describe('exactly-once sessions', () => {
     driver.after(20)
     const [retry] = driver.takeRequests()
     if (retry === undefined) throw new Error('not tried again')
-    driver.fails(retry, 'SESSION_LAPSED')
-    expect(driver.ending(id)).toBe('SESSION_LAPSED indefinite')
+    driver.fails(retry, 'SESSION_EXPIRED')
+    expect(driver.ending(id)).toBe('SESSION_EXPIRED indefinite')
   })
 
-  test('a lapsed session that several writes hit is opened again once', () => {
+  test('an expired session that several writes hit is opened again once', () => {
     const driver = Driver.inSession(map)
     const ids = [driver.put(), driver.put()]
-    for (const sent of driver.take()) driver.fails(sent, 'SESSION_LAPSED')
+    for (const sent of driver.take()) driver.fails(sent, 'SESSION_EXPIRED')
     driver.written(300)
     expect(driver.take().map(identityOf)).toEqual([
       [300, 1, 1],

@@ -32,17 +32,17 @@ function rounds(world: World, count: number): void {
 
 /** Chains that were created on few servers, and perhaps upgraded since, so that they are spread badly. */
 function crookedWorld(seed: number): World {
-  const dice = new Rng(seed)
-  const serverCount = 3 + dice.below(5)
+  const rng = new Rng(seed)
+  const serverCount = 3 + rng.below(5)
   const world = new World({
     ...{ seed, serverCount },
-    chainCount: 1 + dice.below(8),
-    replicationFactor: 1 + dice.below(3),
+    chainCount: 1 + rng.below(8),
+    replicationFactor: 1 + rng.below(3),
   })
-  const first = world.servers.slice(0, world.wanted + dice.below(serverCount - world.wanted + 1))
+  const first = world.servers.slice(0, world.wanted + rng.below(serverCount - world.wanted + 1))
   for (const server of first) world.register(server)
   rounds(world, 60)
-  if (dice.below(2) === 0)
+  if (rng.below(2) === 0)
     for (const server of first) {
       world.crash(server)
       world.expire(server)

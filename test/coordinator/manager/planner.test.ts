@@ -113,10 +113,10 @@ describe('OneCluster: servers with data of another cluster', () => {
 })
 
 describe('a tree that is older than what servers have seen: its coordinators were restored from an old copy', () => {
-  const ahead = server('n3', { life: 2, holds: { c0: { epoch: 7, last: 9 } } })
+  const ahead = server('n3', { incarnation: 2, holds: { c0: { epoch: 7, last: 9 } } })
 
   test('nobody joins, returns or is dropped, because each of them might overwrite the newest copy', () => {
-    const behind = server('n1', { life: 2, holds: { c0: { epoch: 3, last: 5 } } })
+    const behind = server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 5 } } })
     for (const chain of [config(4, 'n1 n2'), config(4, 'n1@2 n2'), config(4, 'n2 n3')])
       expect(next({ servers: [behind, server('n2'), ahead], chain })).toMatch(
         /^nothing: c0: n3 has seen a newer epoch.*coordinator recover/,
@@ -125,7 +125,7 @@ describe('a tree that is older than what servers have seen: its coordinators wer
 
   test('whoever was no member of the newer epoch knows of it all the same', () => {
     const spare = { ...server('n3'), seen: { c0: asEpoch(5) } }
-    const back = server('n1', { life: 2, holds: { c0: { epoch: 4, last: 9 } } })
+    const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
     expect(next({ servers: [back, spare], chain: config(4, 'n1 n2') })).toMatch(
       /^nothing: c0: n3 has seen a newer epoch/,
     )
@@ -163,8 +163,8 @@ describe('members that are gone', () => {
     expect(next({ servers: [server('n2')], chain })).toBe('drop-gone: n2')
   })
 
-  test('also those that are registered in another life', () => {
-    expect(next({ servers: [server('n1', { life: 2 }), server('n2'), server('n3')], chain })).toBe(
+  test('also those that are registered in another incarnation', () => {
+    expect(next({ servers: [server('n1', { incarnation: 2 }), server('n2'), server('n3')], chain })).toBe(
       'drop-gone: n2 n3',
     )
   })
@@ -182,7 +182,7 @@ describe('members that are gone', () => {
       /^nothing: c0 misses n1; it goes on without once n2, n3 gave a sign of life/,
     )
     // Their sessions end, too: any of the three may bring the chain back, also the one that went first.
-    const alone = [server('n1', { life: 2, holds: { c0: { epoch: 4, last: 9 } } })]
+    const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     expect(next({ servers: alone, chain, nowMs: 101_000 }, state)).toBe('return: n1@2')
     expect(next({ servers, chain, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
@@ -211,34 +211,34 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
   })
 
   test('the one that returns with its data goes on alone; a living newcomer stays behind it', () => {
-    const back = server('n2', { life: 2, holds: { c0: { epoch: 4, last: 8 } } })
+    const back = server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
     expect(next({ servers: [back, server('n3')], chain })).toBe('return: n2@2 n3*')
     expect(next({ servers: [back], chain })).toBe('return: n2@2')
   })
 
   test('the most advanced of several', () => {
     const backs = [
-      server('n1', { life: 2, holds: { c0: { epoch: 3, last: 99 } } }),
-      server('n2', { life: 2, holds: { c0: { epoch: 4, last: 8 } } }),
+      server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 99 } } }),
+      server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } }),
     ]
     expect(next({ servers: backs, chain })).toBe('return: n2@2')
   })
 
   test('not a wiped directory, nor one that was never a member’s, nor one from the future', () => {
     for (const holds of [{}, { c0: { epoch: 0, last: 5 } }, { c0: { epoch: 9, last: 5 } }]) {
-      expect(next({ servers: [server('n1', { life: 2, holds })], chain })).toMatch(
+      expect(next({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
         /^nothing: c0.*n1 (is back, but|has seen a newer epoch)/,
       )
     }
   })
 
   test('not one that cannot read its log', () => {
-    const back = server('n1', { life: 2, holds: { c0: { epoch: 4, last: 8, unreadable: 7 } } })
+    const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8, unreadable: 7 } } })
     expect(next({ servers: [back], chain })).toMatch(/n1 is back, but cannot read entry 7 of its log/)
   })
 
   test('a new manager waits before it chooses among several, not for the only one', () => {
-    const back = server('n1', { life: 2, holds: { c0: { epoch: 4, last: 8 } } })
+    const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
     expect(next({ servers: [back], chain, electedAtMs: 99_000 })).toMatch(
       /^nothing: c0 is down: n1 may return/,
     )
@@ -266,7 +266,7 @@ describe('joining', () => {
     expect(next({ servers, chain: appended, reports: [report('n3', 6, 'serving')] })).toBe('serve: n1 n2 n3')
   })
 
-  test('a report of another epoch, or of another life, is void (trap 14)', () => {
+  test('a report of another epoch, or of another incarnation, is void (trap 14)', () => {
     expect(next({ servers, chain: config(5, 'n1 n2', 'n3'), reports: [report('n3', 4, 'synced')] })).toMatch(
       /^nothing/,
     )
@@ -462,7 +462,7 @@ describe('the operator’s reset', () => {
     expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: n3 seeds it, holding NOTHING/)
   })
 
-  test('is refused beside a living member, for an absent server, for another life', () => {
+  test('is refused beside a living member, for an absent server, for another incarnation', () => {
     expect(next({ servers: three, chain, reset })).toMatch(/member n1 is alive/)
     expect(next({ servers: [server('n4')], chain, reset })).toMatch(/n3 is not registered/)
     const stale = { server: asServerId('n3'), incarnation: asIncarnation(9) }

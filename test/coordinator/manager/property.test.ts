@@ -29,17 +29,17 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
   } else {
     expect(after.epoch, `epochs grow by one: ${where}`).toBe(before.epoch + 1)
   }
-  const life = (m: { server: string; incarnation: number }) => `${m.server}/${m.incarnation}`
-  const lives = after.members.map(life)
-  const kept = before.members.map(life).filter((one) => lives.includes(one))
+  const incarnation = (m: { server: string; incarnation: number }) => `${m.server}/${m.incarnation}`
+  const lives = after.members.map(incarnation)
+  const kept = before.members.map(incarnation).filter((one) => lives.includes(one))
   expect(
     lives.filter((one) => kept.includes(one)),
     `order: ${where}`,
   ).toEqual(step === 'turn' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
   for (const member of serving) {
-    const was = before.members.find((m) => life(m) === life(member))
+    const was = before.members.find((m) => incarnation(m) === incarnation(member))
     if (was?.serving || step === 'reset') continue
-    const handedOff = chain.handoffs.has(`${life(member)}/${before.epoch}`)
+    const handedOff = chain.handoffs.has(`${incarnation(member)}/${before.epoch}`)
     const seed = world.server(member.server)?.disk.get(after.chain)
     const returns =
       step === 'return' &&
@@ -53,10 +53,10 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
       expect(seed?.last ?? 0, `the seed holds all that was committed: ${where}`).toBe(chain.committed)
   }
   for (const member of before.members) {
-    if (kept.includes(life(member)) || world.server(member.server)?.registered !== member.incarnation)
+    if (kept.includes(incarnation(member)) || world.server(member.server)?.registered !== member.incarnation)
       continue
-    const silent = step === 'reset' ? false : chain.silences.has(`${life(member)}/${before.epoch}`)
-    const seeds = step === 'reset' && lives.includes(life(member))
+    const silent = step === 'reset' ? false : chain.silences.has(`${incarnation(member)}/${before.epoch}`)
+    const seeds = step === 'reset' && lives.includes(incarnation(member))
     expect(silent || seeds, `${member.server} lives and was dropped: ${where}`).toBe(true)
   }
   if (step === 'drop-gone') expect(world.nowMs - electedAtMs, `grace: ${where}`).toBeGreaterThanOrEqual(6_000)
@@ -84,9 +84,9 @@ function checkData(world: World, wiped: ReadonlySet<string>): void {
  */
 function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): number {
   // Do not use the world's random numbers, so that its story stays the same.
-  const dice = Math.imul(world.options.seed * STEPS + step, 0x9e3779b1) >>> 8
+  const rng = Math.imul(world.options.seed * STEPS + step, 0x9e3779b1) >>> 8
   const heard = world.servers
-    .filter((_, i) => ((dice >>> (2 * i)) & 3) > 0)
+    .filter((_, i) => ((rng >>> (2 * i)) & 3) > 0)
     .map(({ id, memory, disk }) => ({
       server: id,
       configurations: [...memory.values()],
@@ -114,7 +114,7 @@ function wipe(world: World, server: Server, wiped: Set<string>): void {
   for (const [id, { config }] of world.chains) {
     const member = config?.members.find((m) => m.server === server.id)
     if (member) wiped.add(`${id}/${server.id}/${member.incarnation}`)
-    wiped.add(`${id}/${server.id}/${server.life}`)
+    wiped.add(`${id}/${server.id}/${server.incarnation}`)
   }
 }
 
@@ -124,35 +124,35 @@ function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) =
   const chainId = world.pick([...world.chains.keys()]) ?? ('c0' as ChainId)
   if (!server) return
   const replica = server.replicas.get(chainId)
-  const dice = world.draw(1000)
-  if (dice < 420) world.manage(world.draw(world.managers.length))
-  else if (dice < 600) world.adopt(server, chainId)
-  else if (dice < 780) world.act(server, chainId)
-  else if (dice < 880) world.commit(chainId)
-  else if (dice < 910) world.register(server)
-  else if (dice < 920) world.nowMs += world.draw(8_000)
-  else if (dice < 930 && faults('crash')) world.crash(server)
-  else if (dice < 945 && faults('expire') && (!server.up || world.draw(3) === 0)) world.expire(server)
-  else if (dice < 948 && faults('wipe')) wipe(world, server, wiped)
-  else if (dice < 956 && faults('drain')) {
+  const rng = world.draw(1000)
+  if (rng < 420) world.manage(world.draw(world.managers.length))
+  else if (rng < 600) world.adopt(server, chainId)
+  else if (rng < 780) world.act(server, chainId)
+  else if (rng < 880) world.commit(chainId)
+  else if (rng < 910) world.register(server)
+  else if (rng < 920) world.nowMs += world.draw(8_000)
+  else if (rng < 930 && faults('crash')) world.crash(server)
+  else if (rng < 945 && faults('expire') && (!server.up || world.draw(3) === 0)) world.expire(server)
+  else if (rng < 948 && faults('wipe')) wipe(world, server, wiped)
+  else if (rng < 956 && faults('drain')) {
     if (world.drains.has(server.id)) world.drains.delete(server.id)
     else world.drains.set(server.id, world.draw(2) === 0 ? 'at-once' : 'once-replaced')
-  } else if (dice < 960 && faults('draining')) server.draining = !server.draining
-  else if (dice < 962 && faults('scale')) world.wanted = 1 + world.draw(4)
-  else if (dice < 963 && faults('balance')) world.balance = true
-  else if (dice === 991 && faults('add-chain')) world.chainCount = Math.min(5, world.chainCount + 1)
-  else if (dice < 965 && faults('move-head')) world.heads.set(chainId, server.id)
-  else if (dice < 972 && faults('fail')) {
+  } else if (rng < 960 && faults('draining')) server.draining = !server.draining
+  else if (rng < 962 && faults('scale')) world.wanted = 1 + world.draw(4)
+  else if (rng < 963 && faults('balance')) world.balance = true
+  else if (rng === 991 && faults('add-chain')) world.chainCount = Math.min(5, world.chainCount + 1)
+  else if (rng < 965 && faults('move-head')) world.heads.set(chainId, server.id)
+  else if (rng < 972 && faults('fail')) {
     // Mostly those who are just coming: a chain has few of them, for a short time.
     const newcomer = world.chains.get(chainId)?.config?.members.find((m) => !m.serving)
-    const ill = newcomer && dice > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
+    const ill = newcomer && rng > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
     if (ill) ill.failed = true
-  } else if (dice < 985 && faults('suspect')) {
+  } else if (rng < 985 && faults('suspect')) {
     const suspect = world.pick(world.servers)
     if (suspect) world.report(server, chainId, 'member', suspect.id)
-  } else if (dice < 990 && faults('failover')) world.failover(world.draw(2))
-  else if (dice < 991 && faults('power-cut')) for (const one of world.servers) world.crash(one)
-  else if (dice < 993 && faults('reset')) {
+  } else if (rng < 990 && faults('failover')) world.failover(world.draw(2))
+  else if (rng < 991 && faults('power-cut')) for (const one of world.servers) world.crash(one)
+  else if (rng < 993 && faults('reset')) {
     const chain = world.chains.get(chainId)
     if (chain) chain.reset = { server: server.id, incarnation: null }
   }

@@ -10,7 +10,7 @@ import { SLOT_COUNT } from '../../../protocol/slots.ts'
 export const C0 = asChainId('c0')
 
 interface ServerSketch {
-  readonly life?: number
+  readonly incarnation?: number
   readonly zone?: string
   readonly holds?: Record<string, { epoch: number; last: number; unreadable?: number }>
   readonly draining?: boolean
@@ -20,12 +20,19 @@ interface ServerSketch {
 
 export function server(
   id: string,
-  { life = 1, zone = id, holds = {}, draining = false, clusterId = 'x', full = false }: ServerSketch = {},
+  {
+    incarnation = 1,
+    zone = id,
+    holds = {},
+    draining = false,
+    clusterId = 'x',
+    full = false,
+  }: ServerSketch = {},
 ) {
   const registration: ServerRegistration = {
     server: asServerId(id),
     clusterId,
-    incarnation: asIncarnation(life),
+    incarnation: asIncarnation(incarnation),
     host: 'h',
     port: 1,
     httpPort: 2,
@@ -44,13 +51,13 @@ export function server(
   return registration
 }
 
-/** `n1 n2* n3-`: `*` does not serve yet, `-` leaves; `n2@4` is life 4 (else 1). */
+/** `n1 n2* n3-`: `*` does not serve yet, `-` leaves; `n2@4` is incarnation 4 (else 1). */
 export function config(epoch: number, members: string, joining: string | null = null): ChainConfig {
   const parsed = members.split(' ').map((text): Member => {
-    const [, id = '', life = '1', flags = ''] = /^(\w+)(?:@(\d+))?([*-]*)$/.exec(text) ?? []
+    const [, id = '', incarnation = '1', flags = ''] = /^(\w+)(?:@(\d+))?([*-]*)$/.exec(text) ?? []
     return {
       server: asServerId(id),
-      incarnation: asIncarnation(Number(life)),
+      incarnation: asIncarnation(Number(incarnation)),
       serving: !flags.includes('*'),
       leaving: flags.includes('-'),
     }

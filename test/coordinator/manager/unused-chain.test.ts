@@ -5,7 +5,7 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { C0, config, server, show, view } from './sketch.ts'
 
 const ADDED: ChainConfig = { ...config(1, 'n1 n2'), slots: [] }
-const [N1, N2] = [server('n1', { life: 2 }), server('n2', { life: 2 })]
+const [N1, N2] = [server('n1', { incarnation: 2 }), server('n2', { incarnation: 2 })]
 const next = (chain: ChainConfig, servers = [N1, N2]) =>
   plan(view({ chain, servers })).proposals.map((proposal) => show(proposal.config))
 
@@ -15,7 +15,9 @@ test('it begins anew once all of them are back without it', () => {
 })
 
 test('a member that has it goes first', () => {
-  expect(next(ADDED, [N1, server('n2', { life: 2, holds: { c0: { epoch: 1, last: 3 } } })])).toEqual(['n2@2'])
+  expect(next(ADDED, [N1, server('n2', { incarnation: 2, holds: { c0: { epoch: 1, last: 3 } } })])).toEqual([
+    'n2@2',
+  ])
 })
 
 test('a chain that has or had slots waits for the operator', () => {

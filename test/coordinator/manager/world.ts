@@ -32,8 +32,8 @@ export interface Server {
   readonly zone: string
   up: boolean
   /** Number of the present process, or of the last one. */
-  life: number
-  /** The life whose ephemeral znode exists. */
+  incarnation: number
+  /** The incarnation whose ephemeral znode exists. */
   registered: number | null
   draining: boolean
   /** Survives everything but a wipe. `last` counts committed writes that it holds. */
@@ -109,7 +109,7 @@ export class World {
       id: asServerId(`n${i + 1}`),
       zone: `z${i % 3}`,
       up: true,
-      life: 0,
+      incarnation: 0,
       registered: null,
       draining: false,
       disk: new Map(),
@@ -145,23 +145,23 @@ export class World {
     server.memory.clear()
   }
 
-  /** Starts, or notices that its session has ended: in both cases a new life. */
+  /** Starts, or notices that its session has ended: in both cases a new incarnation. */
   register(server: Server): void {
-    if (server.up && server.registered === server.life) return
+    if (server.up && server.registered === server.incarnation) return
     this.expire(server)
     server.up = true
     server.replicas.clear()
-    server.life += 1
-    server.registered = server.life
+    server.incarnation += 1
+    server.registered = server.incarnation
   }
 
   adopt(server: Server, chainId: ChainId): void {
     const config = this.chains.get(chainId)?.config
-    if (!config || !server.up || server.registered !== server.life) return
+    if (!config || !server.up || server.registered !== server.incarnation) return
     const known = server.replicas.get(chainId)
     if (known && known.config.epoch >= config.epoch) return
-    const joins = config.joining?.server === server.id && config.joining.incarnation === server.life
-    const member = config.members.find((m) => m.server === server.id && m.incarnation === server.life)
+    const joins = config.joining?.server === server.id && config.joining.incarnation === server.incarnation
+    const member = config.members.find((m) => m.server === server.id && m.incarnation === server.incarnation)
     if (member || joins || server.disk.has(chainId)) server.memory.set(chainId, config)
     if (!member && !joins) {
       server.replicas.delete(chainId)
@@ -177,10 +177,10 @@ export class World {
   act(server: Server, chainId: ChainId): void {
     const chain = this.chains.get(chainId)
     const replica = server.replicas.get(chainId)
-    if (!chain || !replica || server.registered !== server.life) return
+    if (!chain || !replica || server.registered !== server.incarnation) return
     const { config } = replica
     const member = config.members.find((m) => m.server === server.id)
-    const fact = `${server.id}/${server.life}/${config.epoch}`
+    const fact = `${server.id}/${server.incarnation}/${config.epoch}`
     if (replica.failed) {
       replica.answers = false
       chain.silences.add(fact)
@@ -210,9 +210,9 @@ export class World {
 
   report(server: Server, chainId: ChainId, state: ReplicaReport['state'], suspects: ServerId | null): void {
     const replica = server.replicas.get(chainId)
-    if (!replica || server.registered !== server.life) return
+    if (!replica || server.registered !== server.incarnation) return
     const epoch = replica.config.epoch
-    const incarnation = asIncarnation(server.life)
+    const incarnation = asIncarnation(server.incarnation)
     this.chains
       .get(chainId)
       ?.reports.set(server.id, { server: server.id, incarnation, epoch, state, suspects })
@@ -221,7 +221,8 @@ export class World {
   /** How far a replica is, if it runs, answers and obeys just this configuration. */
   #obeying(id: ServerId, incarnation: Incarnation, config: ChainConfig): number | undefined {
     const server = this.server(id)
-    const replica = server?.up && server.life === incarnation ? server.replicas.get(config.chain) : undefined
+    const replica =
+      server?.up && server.incarnation === incarnation ? server.replicas.get(config.chain) : undefined
     const obeys = replica?.config.epoch === config.epoch && replica.answers && !replica.failed
     return obeys ? server?.disk.get(config.chain)?.last : undefined
   }
@@ -237,7 +238,8 @@ export class World {
     if (isUnused(config)) return // no key belongs to it yet
     for (const { server: id, incarnation } of config.members) {
       const server = this.server(id)
-      const replica = server?.up && server.life === incarnation ? server.replicas.get(chainId) : undefined
+      const replica =
+        server?.up && server.incarnation === incarnation ? server.replicas.get(chainId) : undefined
       const member = replica?.config.members.find((m) => m.server === id)
       const takesPart = replica?.config.epoch === config.epoch && (replica.answers || member?.leaving)
       if (!takesPart || replica?.failed) return
@@ -359,7 +361,7 @@ export class World {
   #silent(): Set<ServerId> {
     const registered = this.servers.filter((server) => server.registered !== null)
     const silent = registered.filter(
-      (server) => !server.up || server.life !== server.registered || this.draw(8) === 0,
+      (server) => !server.up || server.incarnation !== server.registered || this.draw(8) === 0,
     )
     return new Set(silent.map(({ id }) => id))
   }
@@ -407,7 +409,7 @@ export class World {
     for (const server of this.servers) {
       server.draining = false
       if ([...server.replicas.values()].some(({ failed }) => failed)) this.crash(server)
-      if (server.registered !== server.life || !server.up) {
+      if (server.registered !== server.incarnation || !server.up) {
         this.expire(server)
         this.register(server)
       }

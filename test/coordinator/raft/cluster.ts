@@ -17,7 +17,7 @@ import { invariant } from '../../../protocol/invariants.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { RaftObserver } from '../../../sim/observer/raft-observer.ts'
-import type { CoordinatorSight } from '../../../sim/observer/sight.ts'
+import type { CoordinatorView } from '../../../sim/observer/view.ts'
 import { type RaftEffect, type RaftEffects, RaftNode, withSnapshot } from '../../../sim/raft-node.ts'
 import { checkMajority, checkOnlyLeader, isSameEntry } from '../../../sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
@@ -39,12 +39,12 @@ const SMALL: RaftLimits = {
 }
 
 /** A member, with its state machine. */
-interface Node extends CoordinatorSight {
+interface Node extends CoordinatorView {
   readonly id: MemberId
   readonly member: RaftNode
   applied: LogIndex
   digest: number
-  life: number
+  incarnation: number
   /** How fast its clock goes: a leader with a slow clock leads on while others have elected the next one. */
   rate: number
 }
@@ -95,7 +95,7 @@ export class Cluster {
 
   readonly #founders: readonly string[]
 
-  /** `spare` members join and leave as the dice say; without any, nothing changes. */
+  /** `spare` members join and leave as the rng say; without any, nothing changes. */
   constructor(seed: number, size: number, spare = 0) {
     this.#rng = new Rng(seed)
     const rng = this.#rng
@@ -115,8 +115,8 @@ export class Cluster {
     const ids = Array.from({ length: size + spare }, (_, n) => `m${n + 1}`)
     this.#founders = ids.slice(0, size)
     this.nodes = ids.map((id) => this.#newNode(asMemberId(id)))
-    const sight = { coordinators: this.nodes, servers: [] }
-    this.#observer = new RaftObserver(sight, (entry, who) => this.#onCommitted(entry, who))
+    const view = { coordinators: this.nodes, servers: [] }
+    this.#observer = new RaftObserver(view, (entry, who) => this.#onCommitted(entry, who))
   }
 
   /** One random happening. */
@@ -130,14 +130,14 @@ export class Cluster {
     if (rng.chance(this.faults.transfer))
       return this.#feed(node, { type: 'transfer-leadership', to: this.#pick().id })
     if (rng.chance(this.faults.change)) return this.#changeMembers()
-    const dice = rng.next()
-    if (dice < 0.5) {
+    const draw = rng.next()
+    if (draw < 0.5) {
       for (let n = 0; n < 4; n += 1) this.#deliver()
       return
     }
-    if (dice < 0.5 + this.#haste) return this.#tickSome()
-    if (dice < 0.86) return this.#flushSome()
-    if (dice < 0.94) this.#propose(node)
+    if (draw < 0.5 + this.#haste) return this.#tickSome()
+    if (draw < 0.86) return this.#flushSome()
+    if (draw < 0.94) this.#propose(node)
     else this.#read(node)
   }
 
@@ -230,14 +230,14 @@ export class Cluster {
   }
 
   #newNode(id: MemberId): Node {
-    const dice = new Rng(this.#rng.below(2 ** 31))
+    const draw = new Rng(this.#rng.below(2 ** 31))
     const voters = this.#founders.includes(id) ? this.#founders.map(asMemberId) : []
     const send = (to: MemberId, message: RaftMessage) => this.#post(id, to, message)
     const member = new RaftNode({
       id,
       voters,
       limits: SMALL,
-      rng: dice,
+      rng: draw,
       send,
       membershipIn: ({ bytes }) => readSnapshot(bytes).membership,
     })
@@ -251,8 +251,8 @@ export class Cluster {
       tree: null,
       applied: asLogIndex(0),
       digest: 0,
-      life: 0,
-      rate: 0.1 + 0.9 * dice.next(),
+      incarnation: 0,
+      rate: 0.1 + 0.9 * draw.next(),
     }
   }
 
@@ -307,7 +307,7 @@ export class Cluster {
       member.disk = withSnapshot(member.disk, torn.snapshot, true)
     member.start(survive)
     const { index, digest } = readSnapshot(member.disk.snapshot.bytes)
-    Object.assign(node, { applied: asLogIndex(index), digest, life: node.life + 1 })
+    Object.assign(node, { applied: asLogIndex(index), digest, incarnation: node.incarnation + 1 })
   }
 
   #compact(node: Node): void {
@@ -339,7 +339,7 @@ export class Cluster {
 
   #read(node: Node): void {
     this.#serial += 1
-    this.#reads.set(`${node.id}/${node.life}/${this.#serial}`, this.counts.commits)
+    this.#reads.set(`${node.id}/${node.incarnation}/${this.#serial}`, this.counts.commits)
     this.#feed(node, { type: 'read-index', id: asReadId(this.#serial) })
   }
 
@@ -417,21 +417,21 @@ export class Cluster {
   }
 
   /** No disk is wiped here, so not even two lives of one member may lead the same term. */
-  #checkElected({ id, life }: Node, term: number): void {
-    checkOnlyLeader(`${id}/${life}`, term, this.#leaders.get(term))
-    this.#leaders.set(term, `${id}/${life}`)
+  #checkElected({ id, incarnation }: Node, term: number): void {
+    checkOnlyLeader(`${id}/${incarnation}`, term, this.#leaders.get(term))
+    this.#leaders.set(term, `${id}/${incarnation}`)
     this.counts.elections += 1
   }
 
   #checkRead(node: Node, id: number, index: LogIndex): void {
-    const began = this.#reads.get(`${node.id}/${node.life}/${id}`)
+    const began = this.#reads.get(`${node.id}/${node.incarnation}/${id}`)
     this.counts.reads += 1
     if (node.member.raft.role.type !== 'leader') this.counts.forwarded += 1
     if (began === undefined || index < began)
       throw new Error(`stale read at ${node.id}: ${index}, committed before: ${began}`)
     if (node.applied < index)
       throw new Error(`read at ${node.id} is ready at ${index}, applied ${node.applied}`)
-    this.#reads.delete(`${node.id}/${node.life}/${id}`)
+    this.#reads.delete(`${node.id}/${node.incarnation}/${id}`)
   }
 }
 

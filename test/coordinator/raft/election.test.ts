@@ -136,9 +136,9 @@ describe('votes (Raft §5.2)', () => {
   })
 
   test('election timeouts are drawn between the limits (Raft §5.2)', () => {
-    for (const dice of [0, 0.5, 0.999]) {
-      const member = new Member({ rng: { next: () => dice } })
-      const due = electionTicksMin + Math.floor(dice * (electionTicksMax - electionTicksMin + 1))
+    for (const rng of [0, 0.5, 0.999]) {
+      const member = new Member({ rng: { next: () => rng } })
+      const due = electionTicksMin + Math.floor(rng * (electionTicksMax - electionTicksMin + 1))
       expect(member.tick(due - 1).sent('pre-vote-request')).toEqual([])
       expect(member.tick().sent('pre-vote-request')).toHaveLength(2)
     }

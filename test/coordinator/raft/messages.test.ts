@@ -11,7 +11,7 @@ const index = count.map(asLogIndex)
 const bytes = fc.uint8Array({ maxLength: 20 })
 const round = count
 const serial = count
-const life = count
+const incarnation = count
 const batch = count
 
 const appendEntries = fc
@@ -108,11 +108,11 @@ const GENERATORS: { readonly [Type in RaftMessageType]: fc.Arbitrary<Extract<Raf
       installed: fc.boolean(),
       nextOffset: count,
     }),
-    'read-index-request': fc.record({ type: fc.constant('read-index-request'), term, life, batch }),
+    'read-index-request': fc.record({ type: fc.constant('read-index-request'), term, incarnation, batch }),
     'read-index-reply': fc.record({
       type: fc.constant('read-index-reply'),
       term,
-      life,
+      incarnation,
       batch,
       index: fc.option(index, { nil: null }),
     }),

@@ -108,26 +108,29 @@ describe('ReadIndex at a follower', () => {
     const [request] = read(member, 1).sent('read-index-request', B)
     expect(read(member, 2).sent('read-index-request')).toEqual([]) // shares the next one
     if (request === undefined) throw new Error('not asked')
-    const { life, batch, term } = request.message
-    const reply = { type: 'read-index-reply', term, life, batch, index: asLogIndex(3) } as const
+    const { incarnation, batch, term } = request.message
+    const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(3) } as const
     const answered = member.receive(B, reply)
     expect(answered.of('read-ready')).toEqual([])
-    expect(answered.sent('read-index-request', B)[0]?.message).toMatchObject({ life, batch: batch + 1 })
+    expect(answered.sent('read-index-request', B)[0]?.message).toMatchObject({
+      incarnation,
+      batch: batch + 1,
+    })
     const reached = follow(member, 1, 3)
     expect(reached.committed).toEqual([2, 3])
     expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 }) // after the commit
     expect(member.receive(B, reply).of('read-ready')).toEqual([]) // repeated
   })
 
-  test('an ancient reply to an earlier life of this process answers nothing', () => {
+  test('an ancient reply to an earlier incarnation of this process answers nothing', () => {
     const member = new Member(pending)
     follow(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request')
-    const life = (request?.message.life ?? 0) + 1
+    const incarnation = (request?.message.incarnation ?? 0) + 1
     const ancient = {
       type: 'read-index-reply',
       term: asTerm(1),
-      life,
+      incarnation,
       batch: 1,
       index: asLogIndex(0),
     } as const
@@ -153,8 +156,8 @@ describe('ReadIndex at a follower', () => {
         .of('read-refused')
         .map(({ id }) => id),
     ).toEqual([4])
-    const { life, batch, term } = request?.message ?? { life: 0, batch: 0, term: asTerm(1) }
-    const refused = member.receive(B, { type: 'read-index-reply', term, life, batch, index: null })
+    const { incarnation, batch, term } = request?.message ?? { incarnation: 0, batch: 0, term: asTerm(1) }
+    const refused = member.receive(B, { type: 'read-index-reply', term, incarnation, batch, index: null })
     expect(refused.of('read-refused').map(({ id }) => id)).toEqual([2])
     const deposed = member.receive(C, { type: 'vote-reply', term: asTerm(2), granted: false })
     expect(deposed.of('read-refused').map(({ id }) => id)).toEqual([3])
@@ -162,16 +165,16 @@ describe('ReadIndex at a follower', () => {
 
   test('the leader answers a forwarded batch once, after a round', () => {
     const leader = lead()
-    const request = { type: 'read-index-request', term: asTerm(1), life: 5, batch: 9 } as const
+    const request = { type: 'read-index-request', term: asTerm(1), incarnation: 5, batch: 9 } as const
     leader.receive(C, request)
     leader.receive(C, request)
     const [reply] = answerRound(leader, B, 2).sent('read-index-reply', C)
-    expect(reply?.message).toEqual({ type: 'read-index-reply', term: 1, life: 5, batch: 9, index: 1 })
+    expect(reply?.message).toEqual({ type: 'read-index-reply', term: 1, incarnation: 5, batch: 9, index: 1 })
   })
 
   test('whoever does not lead refuses', () => {
     const member = new Member()
-    const request = { type: 'read-index-request', term: asTerm(0), life: 5, batch: 9 } as const
+    const request = { type: 'read-index-request', term: asTerm(0), incarnation: 5, batch: 9 } as const
     expect(member.receive(C, request).sent('read-index-reply', C)[0]?.message.index).toBe(null)
   })
 })

@@ -16,7 +16,7 @@ const createText = (path: string, text: string) =>
   ({ type: 'create', path, data: utf8(text), acl: OPEN, flags: 0 }) as const
 
 describe('containers', () => {
-  test('go once their last child has gone, and are judged again at commit', () => {
+  test('go once their last child has gone, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
     const due = (nowMs = driver.timeWallMs) => overduePaths(driver.tree, nowMs, 10)

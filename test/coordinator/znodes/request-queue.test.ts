@@ -127,7 +127,7 @@ describe('order within a session (SessionFifo)', () => {
     ])
   })
 
-  test('a packet that the door refuses is answered in its turn', () => {
+  test('a packet that the listener refuses is answered in its turn', () => {
     const { member } = openMember()
     const refuse = { type: 'refuse', connection: 1 } as const
     member.request(1, 1, create('/a'))

@@ -60,9 +60,9 @@ class Writer {
     const path = `${quota ? '/zookeeper/quota' : ''}/${Array.from({ length: depth }, () => names[rng.below(quota ? 5 : 3)]).join('/')}`
     const data = encoder.encode(quota ? 'count=9,bytes=999' : `${rng.below(1000)}`)
     const acl = OPEN_ACL
-    const dice = rng.below(10)
-    if (dice < 5) return { type: 'create2', path, data, acl, flags: rng.below(4) } as const
-    if (dice < 8) return { type: 'setData', path, data, version: -1 } as const
+    const draw = rng.below(10)
+    if (draw < 5) return { type: 'create2', path, data, acl, flags: rng.below(4) } as const
+    if (draw < 8) return { type: 'setData', path, data, version: -1 } as const
     return { type: 'delete', path, version: -1 } as const
   }
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run fuzz:bombs`: opens slow and greedy connections at every door of a small cluster, one kind after
+ * `npm run fuzz:bombs`: opens slow and greedy connections at every listener of a small cluster, one kind after
  * the other. It prints a table of what each kind costs: memory before, at most and after, the number of
  * connections that are left, and how long a well-behaved client waited. `--only TEXT` chooses the kinds whose
  * line contains the text.
@@ -57,7 +57,7 @@ try {
   await client.put(LARGE_KEY, new Uint8Array(LARGE_BYTES))
   await client.close()
   console.log(
-    '| door | what comes | connections left | memory before | at most | after | slowest answer to another |',
+    '| listener | what comes | connections left | memory before | at most | after | slowest answer to another |',
   )
   console.log('| --- | --- | --- | --- | --- | --- | --- |')
   for (const scenario of SCENARIOS)

@@ -4,11 +4,11 @@ import { encodeFrame, encodeHello } from '../../../protocol/frame.ts'
 import { asChainId, asKey, asSeq } from '../../../protocol/ids.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 import { joined } from '../mutations.ts'
-import type { DoorName } from '../visit-maker.ts'
+import type { ListenerName } from '../visit-maker.ts'
 
 /** What some connections do, all at the same time. */
 export interface Scenario {
-  readonly port: DoorName
+  readonly port: ListenerName
   readonly what: string
   readonly count: number
   /** True: the clients never read their answers. */
@@ -32,7 +32,7 @@ const hello = (to: string, from: string) =>
   encodeFrame(encodeHello({ from, to, cluster: 'catenary', listens: false, auth: 'none' }))
 const named = (n: number) => hello('', `stranger-${n}`)
 
-/** The header of a long frame, and a part of its body. */
+/** The header of a long frame, and a part of its payload. */
 function begunFrame(length: number, sent: number): Uint8Array {
   const bytes = new Uint8Array(4 + sent)
   new DataView(bytes.buffer).setUint32(0, length)
@@ -110,15 +110,15 @@ export const SCENARIOS: readonly Scenario[] = [
     ...{ says: (n) => [named(n), largeGets], gapMs: 20 },
   },
   {
-    ...{ port: 'native', what: '10 bodies of a million keys of no length each', count: 10 },
+    ...{ port: 'native', what: '10 payloads of a million keys of no length each', count: 10 },
     says: (n) => [named(n), nothings],
   },
   {
-    ...{ port: 'native', what: '20 bodies that ask 16,384 times for the status', count: 20, isDeaf: true },
+    ...{ port: 'native', what: '20 payloads that ask 16,384 times for the status', count: 20, isDeaf: true },
     ...{ says: (n) => [named(n), statusRequests], stayMs: 5000 },
   },
   {
-    ...{ port: 'peer', what: '1000 bodies of arrays that claim 256 MiB each', count: 1000 },
+    ...{ port: 'peer', what: '1000 payloads of arrays that claim 256 MiB each', count: 1000 },
     says: (n) => [named(n), arrays],
   },
   {

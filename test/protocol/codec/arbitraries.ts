@@ -274,8 +274,8 @@ const origin: Arbitrary<Origin> = fc.record({
 const sessionChange: Arbitrary<SessionChange> = one<SessionChange>(
   fc.record({ opens: fc.constant(true) }),
   fc.record({ opens: fc.constant(true), owner: text }),
-  fc.record({ lapses: listOf(session) }),
-  fc.record({ opens: fc.constant(true), lapses: listOf(session) }),
+  fc.record({ expired: listOf(session) }),
+  fc.record({ opens: fc.constant(true), expired: listOf(session) }),
 )
 
 const written = { key, value: orNull(bytes), expiresAtWallMs: millis }
@@ -352,7 +352,7 @@ const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
   fc.record({ type: kind('barrier-reply'), epoch, query: count, commit: seq }),
   fc.record({ type: kind('config'), epoch, config }),
   fc.record({ type: kind('config-request'), epoch }),
-  fc.record({ type: kind('other'), epoch, body: bytes }),
+  fc.record({ type: kind('other'), epoch, payload: bytes }),
   fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
   fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
   fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),

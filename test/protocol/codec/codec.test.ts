@@ -10,11 +10,11 @@ import {
   encodeServerBatch,
 } from '../../../protocol/codec/client-codec.ts'
 import { decodeEntries, encodeEntries } from '../../../protocol/codec/entry-codec.ts'
-import { beginBody } from '../../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
-import { ENDLESS_COUNT, HUGE_COUNT, rawBody, rawTime } from '../../support/raw-body.ts'
+import { ENDLESS_COUNT, HUGE_COUNT, rawPayload, rawTime } from '../../support/raw-payload.ts'
 import { isRefused } from '../refusal.ts'
 import { chainItem, clientMessage, entry, serverMessage } from './arbitraries.ts'
 
@@ -79,7 +79,7 @@ describe('fields', () => {
     )
     fc.assert(
       fc.property(fc.array(count), (counts) => {
-        const to = beginBody()
+        const to = beginPayload()
         for (const n of counts) to.count(n)
         const reader = new FieldReader(to.end())
         expect(counts.map(() => reader.count())).toEqual(counts)
@@ -90,24 +90,24 @@ describe('fields', () => {
   })
 
   test.each([-1, 0.5, 128.5, Number.NaN, 2 ** 53])('%d is no count', (n) => {
-    expect(() => beginBody().count(n)).toThrow(RangeError)
+    expect(() => beginPayload().count(n)).toThrow(RangeError)
   })
 
   test('a time is written exactly where it can be read', () => {
     const times = [0, 1, 0.5, 8.64e15, MILLIS_MAX - 1, MILLIS_MAX].map(asMillis)
-    const to = beginBody()
+    const to = beginPayload()
     for (const ms of times) to.millis(ms)
     const reader = new FieldReader(to.end())
     expect(times.map(() => reader.millis())).toEqual(times)
     for (const ms of [-1, MILLIS_MAX + 1, Number.NaN, Number.POSITIVE_INFINITY])
-      expect(() => beginBody().millis(asMillis(ms))).toThrow(RangeError)
+      expect(() => beginPayload().millis(asMillis(ms))).toThrow(RangeError)
   })
 
   test('names, whatever was read before them', () => {
     const name = fc.oneof(fc.constantFrom('c0', 'c1', 'c10', ''), fc.string({ unit: 'grapheme' }))
     fc.assert(
       fc.property(fc.array(name), (names) => {
-        const to = beginBody()
+        const to = beginPayload()
         for (const text of names) to.name(text)
         const reader = new FieldReader(to.end())
         expect(names.map(() => reader.name())).toEqual(names)
@@ -117,39 +117,39 @@ describe('fields', () => {
   })
 
   test('a key of characters that are no bytes is not written', () => {
-    expect(() => beginBody().key(asKey('k\u0100'))).toThrow(RangeError)
+    expect(() => beginPayload().key(asKey('k\u0100'))).toThrow(RangeError)
   })
 
-  test('a body that was begun and given up leaves nothing behind', () => {
-    beginBody().key(asKey('given up'))
-    const to = beginBody()
+  test('a payload that was begun and given up leaves nothing behind', () => {
+    beginPayload().key(asKey('given up'))
+    const to = beginPayload()
     to.byte(7)
     expect(to.end()).toEqual(Uint8Array.of(7))
   })
 })
 
 describe('ownership', () => {
-  test('decoded values do not alias the body, and are plain Uint8Arrays whatever the body is', () => {
-    const body = Buffer.from(encodeClientBatch([putOf(Uint8Array.of(1, 2, 3))]))
-    const [message] = decodeClientBatch(body)
-    body.fill(0)
+  test('decoded values do not alias the payload, and are plain Uint8Arrays whatever the payload is', () => {
+    const payload = Buffer.from(encodeClientBatch([putOf(Uint8Array.of(1, 2, 3))]))
+    const [message] = decodeClientBatch(payload)
+    payload.fill(0)
     const value = message?.type === 'write' && message.command.type === 'put' ? message.command.value : null
     expect(value).toEqual(Uint8Array.of(1, 2, 3))
     expect(value?.constructor).toBe(Uint8Array)
   })
 
-  test('an encoded body is not written over by the next ones', () => {
-    const bodies = Array.from({ length: 2_000 }, (_, call) =>
+  test('an encoded payload is not written over by the next ones', () => {
+    const payloads = Array.from({ length: 2_000 }, (_, call) =>
       encodeClientBatch([{ type: 'map-request', call }]),
     )
-    bodies.forEach((body, call) => {
-      expect(decodeClientBatch(body)).toEqual([{ type: 'map-request', call }])
+    payloads.forEach((payload, call) => {
+      expect(decodeClientBatch(payload)).toEqual([{ type: 'map-request', call }])
     })
   })
 })
 
 describe('families', () => {
-  test('decodeBatch tells whose messages a body holds', () => {
+  test('decodeBatch tells whose messages a payload holds', () => {
     const ack = { type: 'ack', epoch: 1, attempt: 1, commit: 1, received: 1, echo: 0.5 } as const
     const items = [{ chain: asChainId('c0'), message: ack }] as never
     const request: ClientMessage = { type: 'map-request', call: 1 }
@@ -165,38 +165,38 @@ describe('families', () => {
 describe('garbage', () => {
   const refused = {
     'no bytes': new Uint8Array(0),
-    'an unknown family': rawBody(9),
-    'a body of protocol version 1': rawBody(0x94, 1, 4, 1, 0),
-    'an unknown kind': rawBody(1, 99, 1, 'c0'),
-    'a message cut short': rawBody(1, 0, 5, 'c0'),
-    'a key longer than the body': rawBody(1, 0, 5, 'c0', 200, 1, 97),
-    'a call that never ends': rawBody(1, 5, ENDLESS_COUNT),
-    'a call that is too large': rawBody(1, 5, HUGE_COUNT),
-    'a list longer than the body': rawBody(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0x7f, 'k'),
-    'a flag that is none': rawBody(1, 3, 1, 'c0', 0, 0, '', 2, '', 1),
-    'a text that is not UTF-8': rawBody(2, 7, 1, 2, 0xc3, 0x28),
-    'a map that is not JSON': rawBody(2, 6, 1, '{'),
-    'a map without chains': rawBody(2, 6, 1, '{"clusterId":"x","addresses":{}}'),
-    'an unknown error code': rawBody(2, 5, 1, 'WHATEVER', 'text', 0),
-    'a configuration that is none': rawBody(3, 'c0', 10, 1, '{}'),
-    'a time that is not a number': rawBody(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.NaN)),
-    'a time before all times': rawBody(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(-1)),
-    'an endless time': rawBody(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.POSITIVE_INFINITY)),
+    'an unknown family': rawPayload(9),
+    'a payload of protocol version 1': rawPayload(0x94, 1, 4, 1, 0),
+    'an unknown kind': rawPayload(1, 99, 1, 'c0'),
+    'a message cut short': rawPayload(1, 0, 5, 'c0'),
+    'a key longer than the payload': rawPayload(1, 0, 5, 'c0', 200, 1, 97),
+    'a call that never ends': rawPayload(1, 5, ENDLESS_COUNT),
+    'a call that is too large': rawPayload(1, 5, HUGE_COUNT),
+    'a list longer than the payload': rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0x7f, 'k'),
+    'a flag that is none': rawPayload(1, 3, 1, 'c0', 0, 0, '', 2, '', 1),
+    'a text that is not UTF-8': rawPayload(2, 7, 1, 2, 0xc3, 0x28),
+    'a map that is not JSON': rawPayload(2, 6, 1, '{'),
+    'a map without chains': rawPayload(2, 6, 1, '{"clusterId":"x","addresses":{}}'),
+    'an unknown error code': rawPayload(2, 5, 1, 'WHATEVER', 'text', 0),
+    'a configuration that is none': rawPayload(3, 'c0', 10, 1, '{}'),
+    'a time that is not a number': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.NaN)),
+    'a time before all times': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(-1)),
+    'an endless time': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.POSITIVE_INFINITY)),
   }
 
-  test.each(Object.entries(refused))('%s', (_, body) => {
-    expect(() => decodeBatch(body)).toThrow(CodecError)
+  test.each(Object.entries(refused))('%s', (_, payload) => {
+    expect(() => decodeBatch(payload)).toThrow(CodecError)
   })
 
   test('an entry with bytes after its end', () => {
-    expect(() => decodeEntries(rawBody(1, 1, 0, 0, 0, 0))).toThrow(CodecError)
+    expect(() => decodeEntries(rawPayload(1, 1, 0, 0, 0, 0))).toThrow(CodecError)
   })
 
   test('a message that is cut short anywhere', () => {
-    const cut = (body: Uint8Array) => {
-      for (let length = 2; length < body.length; length++)
-        if (!isRefused(() => decodeBatch(body.subarray(0, length)), CodecError))
-          expect.fail(`the first ${length} of ${body.length} bytes were accepted`)
+    const cut = (payload: Uint8Array) => {
+      for (let length = 2; length < payload.length; length++)
+        if (!isRefused(() => decodeBatch(payload.subarray(0, length)), CodecError))
+          expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
     }
     const few = { numRuns: 150 }
     fc.assert(
@@ -217,23 +217,23 @@ describe('garbage', () => {
     const family = fc.constantFrom(1, 2, 3)
     fc.assert(
       fc.property(family, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
-        isRefused(() => decodeBatch(rawBody(first, rest)), CodecError)
+        isRefused(() => decodeBatch(rawPayload(first, rest)), CodecError)
       }),
       { numRuns: 10_000 },
     )
   })
 
-  test('100,000 mutated bodies throw nothing but CodecError', () => {
+  test('100,000 mutated payloads throw nothing but CodecError', () => {
     const pool = [
       ...fc.sample(batchOf(clientMessage), { numRuns: 60, seed: 1 }).map(encodeClientBatch),
       ...fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 }).map(encodeServerBatch),
       ...fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 }).map(encodeChainBatch),
     ]
-    const draw = dice(20_240_229)
+    const draw = rng(20_240_229)
     let refusals = 0
     for (let i = 0; i < 100_000; i++) {
-      const body = mutate(pool[i % pool.length] ?? new Uint8Array(0), draw)
-      if (isRefused(() => decodeBatch(body), CodecError)) refusals++
+      const payload = mutate(pool[i % pool.length] ?? new Uint8Array(0), draw)
+      if (isRefused(() => decodeBatch(payload), CodecError)) refusals++
     }
     expect(refusals).toBeGreaterThan(50_000)
   })
@@ -247,8 +247,8 @@ function putOf(value: Uint8Array): ClientMessage {
 }
 
 /** Changes bytes (preferring bytes that start a long number), leaves some out, repeats some. */
-function mutate(body: Uint8Array, draw: (below: number) => number): Uint8Array {
-  let bytes = body
+function mutate(payload: Uint8Array, draw: (below: number) => number): Uint8Array {
+  let bytes = payload
   for (let changes = 1 + draw(3); changes > 0; changes--) {
     const at = draw(bytes.length)
     const how = draw(4)
@@ -265,7 +265,7 @@ function mutate(body: Uint8Array, draw: (below: number) => number): Uint8Array {
 }
 
 /** A linear congruential generator: the same mutations on every run. */
-function dice(seed: number): (below: number) => number {
+function rng(seed: number): (below: number) => number {
   let state = seed >>> 0
   return (below) => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0

@@ -5,7 +5,7 @@ import {
   readEntries,
   writeEntries,
 } from '../../../protocol/codec/entry-codec.ts'
-import { beginBody } from '../../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
 import { type Entry, emptyEntry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
@@ -16,16 +16,16 @@ const entry = (seq: number, value: number): Entry => ({
 })
 
 function written(entries: readonly Entry[]) {
-  const to = beginBody()
+  const to = beginPayload()
   writeEntries(to, entries)
-  return { items: to.items, body: to.end().slice() }
+  return { items: to.items, payload: to.end().slice() }
 }
 
 test('received entries are logged and passed on as the bytes that came', () => {
-  const { body } = written([entry(1, 1), entry(2, 2)])
-  const received = [...readEntries(new FieldReader(body))]
-  expect(encodeEntries(received).buffer).toBe(body.buffer)
-  expect(written(received)).toEqual({ body, items: 4 })
+  const { payload } = written([entry(1, 1), entry(2, 2)])
+  const received = [...readEntries(new FieldReader(payload))]
+  expect(encodeEntries(received).buffer).toBe(payload.buffer)
+  expect(written(received)).toEqual({ payload, items: 4 })
 })
 
 test('any other list gets bytes of its own, even with the same seqs or in the same array', () => {

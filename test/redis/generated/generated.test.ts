@@ -115,7 +115,7 @@ async function firstDifference(wires: readonly RedisWire[], seed: number): Promi
 }
 
 test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS }, async () => {
-  const wires = await Promise.all([solo.door.port, real.port].map((port) => RedisWire.open(port)))
+  const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
   const unknown: string[] = []
   let known = 0
   for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS && !wires.some(({ closed }) => closed); seed++) {

@@ -14,12 +14,12 @@ import { takeBackup } from '../../../cli/backup/take-backup.ts'
 import type { ClusterTree } from '../../../cli/cluster-tree.ts'
 import { type Client, connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { graveOf, MEMBERS, partsOf } from '../../../protocol/collections.ts'
+import { MEMBERS, partsOf, tombstoneOf } from '../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { evenSlotRanges, slotOf } from '../../../protocol/slots.ts'
-import { type HttpDoor, openHttpDoor } from '../../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
-import { backupRoute } from '../../../server/backup/backup-door.ts'
+import { backupRoute } from '../../../server/backup/backup-listener.ts'
 import { decodeItems } from '../../../server/backup/format.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/open-data-server.ts'
@@ -33,7 +33,7 @@ const LATER = new Date(Date.now() + 3_600_000)
 
 interface Running {
   readonly server: DataServer
-  readonly http: HttpDoor
+  readonly http: HttpListener
   readonly client: Client
   readonly tree: ClusterTree
   close(): Promise<void>
@@ -57,7 +57,7 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     }),
   )
   const port = server.address?.port ?? 0
-  const http = await openHttpDoor({
+  const http = await openHttpListener({
     ...listen,
     status: () => server.status(),
     unhealthy: () => null,
@@ -365,7 +365,7 @@ test('fields that a dead hash has left are not restored, nor those of an older h
   })
   const field = (born: number, name: string) => item(`${partsOf(key, asSeq(born))}${MEMBERS.hash}1234${name}`)
   const hashes = new SavedCollections()
-  const records = [item(graveOf(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
+  const records = [item(tombstoneOf(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
     (each) => hashes.take(each),
   )
   expect([...records, ...hashes.end()]).toEqual([

@@ -1,12 +1,12 @@
 import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type HttpDoor, openHttpDoor } from '../../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 
-let door: HttpDoor
+let listener: HttpListener
 let problem: string | null = null
 
 beforeAll(async () => {
-  door = await openHttpDoor({
+  listener = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
     status: () => ({ well: true }),
@@ -15,10 +15,10 @@ beforeAll(async () => {
     metrics: async () => ({ contentType: 'text/plain', text: async () => '' }),
   })
 })
-afterAll(() => door.close())
+afterAll(() => listener.close())
 
 /** First line of the answer to a request as it is written. */
-function ask(request: string, port = door.port): Promise<string> {
+function ask(request: string, port = listener.port): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
     const socket = connect(port, '127.0.0.1')
@@ -31,7 +31,7 @@ function ask(request: string, port = door.port): Promise<string> {
   })
 }
 
-const get = (path: string, port = door.port) =>
+const get = (path: string, port = listener.port) =>
   ask(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`, port)
 
 const paths: readonly (readonly [path: string, status: number])[] = [
@@ -69,7 +69,7 @@ test('a reason not to be well is told with 503', async () => {
 })
 
 test('who keeps all connections open does not keep out who asks and goes', async () => {
-  const small = await openHttpDoor({
+  const small = await openHttpListener({
     ...{ host: '127.0.0.1', port: 0, connectionsMax: 4, status: () => ({}) },
     ...{ unhealthy: () => null, unready: () => null },
     metrics: async () => ({ contentType: 'text/plain', text: () => new Promise<string>(() => {}) }),
@@ -91,7 +91,7 @@ test('who keeps all connections open does not keep out who asks and goes', async
 })
 
 test('who asks again and again without reading is cut off', async () => {
-  const socket = connect(door.port, '127.0.0.1')
+  const socket = connect(listener.port, '127.0.0.1')
   socket.on('error', () => {})
   const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
   socket.write('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(50))

@@ -9,7 +9,7 @@ import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import type { DataServerStatus } from '../../../server/data-server.ts'
-import { DoorTimes, kindOfRead, kindOfWrite } from '../../../server/door-times.ts'
+import { kindOfRead, kindOfWrite, ListenerTimes } from '../../../server/listener-times.ts'
 import { serverMetrics } from '../../../server/metrics.ts'
 import { unreadyReason } from '../../../server/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
@@ -48,26 +48,26 @@ const status = (of: Partial<ReplicaNumbers> = {}, more: Partial<DataServerStatus
     ...more,
   }) as unknown as DataServerStatus
 
-function timesOfTwoTurns(): DoorTimes {
-  const door = new DoorTimes()
+function timesOfTwoIterations(): ListenerTimes {
+  const listener = new ListenerTimes()
   const read = kindOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = kindOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
-  door.arrived(1_000_000)
-  const stamp = door.stamp
-  door.answered(read, stamp)
-  door.endTurn(1_000_000.2)
-  door.arrived(1_000_004)
-  door.answered(write, stamp)
-  for (let i = 0; i < 5000; i++) door.answered(read, door.stamp)
-  door.failed('OVERLOADED')
-  door.endTurn(1_000_004.2)
-  return door
+  listener.arrived(1_000_000)
+  const stamp = listener.stamp
+  listener.answered(read, stamp)
+  listener.endIteration(1_000_000.2)
+  listener.arrived(1_000_004)
+  listener.answered(write, stamp)
+  for (let i = 0; i < 5000; i++) listener.answered(read, listener.stamp)
+  listener.failed('OVERLOADED')
+  listener.endIteration(1_000_004.2)
+  return listener
 }
 
 const pageOfServer = () =>
   serverMetrics(() => ({
     status: status(),
-    doors: new Map([['native', timesOfTwoTurns()]]),
+    listeners: new Map([['native', timesOfTwoIterations()]]),
     syncTimes: new LatencyHistogram(),
     configurationsOf: () => 4,
     unready: null,
@@ -124,15 +124,15 @@ describe('/metrics', () => {
     expect(told.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
   })
 
-  test('counts requests by operation and consistency, from their arrival to the end of the turn that answered them', async () => {
+  test('counts requests by operation and consistency, from their arrival to the end of the iteration that answered them', async () => {
     const text = await pageOfServer().text()
-    const get = 'door="native",operation="get",consistency="strong"'
+    const get = 'listener="native",operation="get",consistency="strong"'
     expect(text).toContain(`catenary_request_seconds_count{${get}} 5001`)
     expect(text).toContain(`catenary_request_seconds_bucket{${get},le="0.005"} 5001`)
-    const append = 'door="native",operation="append",consistency=""'
+    const append = 'listener="native",operation="append",consistency=""'
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.0025"} 0`)
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.005"} 1`)
-    expect(text).toContain('catenary_requests_failed_total{door="native",code="OVERLOADED"} 1')
+    expect(text).toContain('catenary_requests_failed_total{listener="native",code="OVERLOADED"} 1')
     expect(text).toContain('catenary_link_lag_entries{chain="c0",successor="n2"} 2')
     expect(text).toContain('catenary_version_query_reads_total{chain="c0"} 5')
     expect(text).toContain('catenary_configurations_total{chain="c0"} 4')

@@ -84,7 +84,7 @@ test('the cluster’s tree opens to members alone', async () => {
   await ann.close()
 })
 
-test('http doors', async () => {
+test('http listeners', async () => {
   const paths = ['/healthz', '/status', '/backup?chain=c0']
   const codes = (who: Certificate) => Promise.all(paths.map((path) => get(who, path)))
   expect(await codes(MEMBER)).toEqual([200, 200, 200])
@@ -92,7 +92,7 @@ test('http doors', async () => {
   expect(await codes(EVE)).toEqual([200, 403, 403])
 })
 
-test('the Redis door; a user who is removed loses his connection', async () => {
+test('the Redis listener; a user who is removed loses his connection', async () => {
   const redis = async (who: Certificate) => {
     const client = new Redis(cluster.ports.redis, HOST, {
       ...{ tls: as(who), retryStrategy: () => null, lazyConnect: true, enableReadyCheck: false },

@@ -15,7 +15,7 @@ import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asRequestNumber, asServerId, asSessionId } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
 import { LocalStore } from '../../../redis/local-store.ts'
-import { openRedisDoor } from '../../../redis/node-door.ts'
+import { openRedisListener } from '../../../redis/node-listener.ts'
 import { ProxyStore } from '../../../redis/proxy-store.ts'
 import { linkProof, memberCredentials } from '../../../runtime/security/link-proof.ts'
 import { newRecord } from '../../../runtime/security/passwords.ts'
@@ -77,8 +77,8 @@ class Intruder {
       ...{ transport: 'tcp', self: `client-${user}-${closing.length}`, cluster },
       credentials: { user, password },
       events: {
-        onBody: (_, body) => {
-          for (const reply of decodeServerBatch(body)) intruder.#waiting.get(reply.call)?.(reply)
+        onPayload: (_, payload) => {
+          for (const reply of decodeServerBatch(payload)) intruder.#waiting.get(reply.call)?.(reply)
         },
         onDown: () => {},
       },
@@ -127,7 +127,7 @@ test('the native port: nobody gets, loses or stops what somebody else has writte
   await ann.put('ann/a', 'first')
   await ann.getAndSet('ann/a', 'second')
   const mallory = await Intruder.open('mallory')
-  expect(await mallory.tryAll()).toEqual(['SESSION_LAPSED'])
+  expect(await mallory.tryAll()).toEqual(['SESSION_EXPIRED'])
   await ann.put('ann/a', 'third')
   expect((await ann.get('ann/a'))?.text()).toBe('third')
 })
@@ -167,19 +167,19 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
       }),
   })
   const [onProtocolError, onBug] = [() => {}, () => {}]
-  const door = await openRedisDoor({
+  const listener = await openRedisListener({
     programs: host,
     ...{ store, host: '127.0.0.1', port: 0, proxies: true, version: 'test', onProtocolError, onBug },
   })
-  const redis = new Redis(door.port, '127.0.0.1')
+  const redis = new Redis(listener.port, '127.0.0.1')
   closing.push(
     () => store.close(),
-    () => door.close(),
+    () => listener.close(),
     () => redis.disconnect(),
   )
   await redis.set('greeting', 'hello')
   expect(await redis.getset('greeting', 'servus')).toBe('hello')
-  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_LAPSED'])
+  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_EXPIRED'])
   await redis.set('greeting', 'moin')
   expect(await redis.get('greeting')).toBe('moin')
 })
@@ -199,7 +199,7 @@ test('the NATS gateway: its sessions are of no use to a user of the native port'
     (await plain.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
   await ask('put', { key: 'account', value: 'private' })
   expect(await ask('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({ applied: false })
-  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_LAPSED'])
+  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_EXPIRED'])
   expect(await ask('put', { key: 'account', value: 'changed' })).toMatchObject({ applied: true })
   expect(await ask('get', { key: 'account' })).toMatchObject({ value: 'changed' })
 })
@@ -239,6 +239,6 @@ test('who comes after a removed user of the same name does not get that one’s 
   expect(outcomeOf(await first.write({ ...OWN, key: asKey('bob/x') }, session))).toBe('written')
   welcome('bob', '2', 'write:')
   const second = await Intruder.open('bob')
-  expect(outcomeOf(await second.write({ ...OWN, key: asKey('bob/x') }, session))).toBe('SESSION_LAPSED')
+  expect(outcomeOf(await second.write({ ...OWN, key: asKey('bob/x') }, session))).toBe('SESSION_EXPIRED')
   expect(sessionOf(await second.write(OPEN))).toBeGreaterThan(session)
 })

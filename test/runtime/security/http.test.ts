@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { MEMBER, type Principal } from '../../../protocol/access.ts'
-import { type HttpDoor, openHttpDoor } from '../../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { basicAuthorization, memberAuthorization } from '../../../runtime/security/basic-authorization.ts'
 import type { Claim } from '../../../runtime/security/logins.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const asked: Claim[] = []
-let door: HttpDoor
+let listener: HttpListener
 
 beforeAll(async () => {
-  door = await openHttpDoor({
+  listener = await openHttpListener({
     ...{ host: '127.0.0.1', port: 0 },
     status: () => ({ all: 'well' }),
     unhealthy: () => null,
@@ -27,11 +27,11 @@ beforeAll(async () => {
   })
 })
 
-afterAll(() => door.close())
+afterAll(() => listener.close())
 
 const ask = async (path: string, authorization?: string) => {
   const headers = authorization === undefined ? {} : { authorization }
-  return fetch(`http://127.0.0.1:${door.port}${path}`, { headers })
+  return fetch(`http://127.0.0.1:${listener.port}${path}`, { headers })
 }
 const ann = basicAuthorization({ user: 'ann', password: 'ge:heim ü' })
 
@@ -48,7 +48,7 @@ test('numbers are for users, whole copies for admins', async () => {
     expect(refused.status).toBe(401)
     expect(refused.headers.get('www-authenticate')).toBe('Basic realm="catenary", charset="UTF-8"')
   }
-  expect(asked.at(-1)).toEqual({ name: 'ann', password: 'ge:heim ü', remote: '127.0.0.1', door: 'http' })
+  expect(asked.at(-1)).toEqual({ name: 'ann', password: 'ge:heim ü', remote: '127.0.0.1', listener: 'http' })
   expect((await ask('/backup')).status).toBe(401)
   expect((await ask('/backup', ann)).status).toBe(403)
   const whole = await ask('/backup', memberAuthorization({ httpPassword: 'derived' }))

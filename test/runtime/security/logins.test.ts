@@ -24,7 +24,7 @@ const users = {
 }
 const newLogins = () => new Logins({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
 const claim = (name: string, password: string, remote = '10.0.0.1') =>
-  ({ name, password, remote, door: 'redis' }) as const
+  ({ name, password, remote, listener: 'redis' }) as const
 
 beforeAll(async () => {
   record = await newRecord('right', 4096)

@@ -84,7 +84,7 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
   })
 }
 
-test('the native door, by a password under TLS', async () => {
+test('the native listener, by a password under TLS', async () => {
   const who = { servers: [`${HOST}:${ports.native}`], cluster: 'test', user: 'ann', password: PASSWORD, tls }
   // The server may hear of her a moment later than we have made her.
   const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
@@ -96,7 +96,7 @@ test('the native door, by a password under TLS', async () => {
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: give --tls-ca/)
 })
 
-test('the Redis door, for ioredis and redis-cli', async () => {
+test('the Redis listener, for ioredis and redis-cli', async () => {
   const client = new Redis(ports.redis, HOST, {
     ...{ tls, username: 'ann', password: PASSWORD, retryStrategy: () => null, lazyConnect: true },
   })
@@ -113,7 +113,7 @@ test('the Redis door, for ioredis and redis-cli', async () => {
   expect(stdout.trim()).toBe('300000')
 })
 
-test('the ZooKeeper door', async () => {
+test('the ZooKeeper listener', async () => {
   await operator.create('/greeting', 'hello')
   expect(Buffer.from((await operator.getData('/greeting')).data).toString()).toBe('hello')
 })
@@ -150,7 +150,7 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
   expect(printed.match(/certificates loaded again/g)).toHaveLength(2)
 })
 
-test('http doors; and nothing that the processes say holds a secret', async () => {
+test('http listeners; and nothing that the processes say holds a secret', async () => {
   for (const port of [ports.admin, ports.http]) {
     expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
     await expect(ask(port, '/healthz', { tls: null })).rejects.toThrow()

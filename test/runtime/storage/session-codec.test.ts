@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { OPERATORS } from '../../../protocol/access.ts'
-import { beginBody } from '../../../protocol/codec/field-writer.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { decodeSession } from '../../../server/storage/lmdb/session-codec.ts'
 
 test('a session that was stored before sessions had owners belongs to the operators', () => {
-  const old = beginBody()
+  const old = beginPayload()
   old.count(7)
   old.count(9)
   old.list([], () => {})

@@ -64,8 +64,8 @@ export class StoreModel implements CleanStore {
         this.#store({ ...old, lastSeq: seq, origins: [...open, { seq, origin }] })
       }
     }
-    const lapses = sessions?.lapses ?? []
-    this.#sessions = this.#sessions.filter(({ session }) => !lapses.includes(session))
+    const expired = sessions?.expired ?? []
+    this.#sessions = this.#sessions.filter(({ session }) => !expired.includes(session))
     this.meta = { ...this.meta, applied: { epoch, seq } }
   }
 

@@ -64,7 +64,7 @@ export class ControlWorld extends Ensemble {
 
 export interface ManagerProcess {
   readonly process: SimProcess
-  /** The manager of the present or the last life. */
+  /** The manager of the present or the last incarnation. */
   readonly manager: SimManager
   start(): void
 }
@@ -150,7 +150,7 @@ export class PretendServer implements MembershipServer {
     this.lostSessions += 1
   }
 
-  beginLife(incarnation: Incarnation): void {
+  beginIncarnation(incarnation: Incarnation): void {
     this.incarnation = incarnation
   }
 

@@ -11,16 +11,16 @@ const RATES = [0.955, 1.045] as const
 class FaultyWorld extends ControlWorld {
   readonly managers: readonly ManagerProcess[]
   readonly servers: readonly PretendServer[]
-  readonly #dice: Rng
-  /** The zxid at which each life of a server was registered. */
+  readonly #rng: Rng
+  /** The zxid at which each incarnation of a server was registered. */
   readonly #registeredAt = new Map<string, number>()
 
   constructor(seed: number, size: number) {
     super(seed, { size })
-    this.#dice = new Rng(seed).fork('faults')
+    this.#rng = new Rng(seed).fork('faults')
     this.managers = ['manager-1', 'manager-2'].map((name) => this.startManager(name))
     this.servers = ['n1', 'n2', 'n3', 'n4'].map((name) => this.startServer(name))
-    for (const { process } of this.everybody) process.setClockRate(this.#dice.pick(RATES))
+    for (const { process } of this.everybody) process.setClockRate(this.#rng.pick(RATES))
   }
 
   get everybody() {
@@ -32,18 +32,18 @@ class FaultyWorld extends ControlWorld {
   }
 
   fault(): void {
-    const victim = this.#dice.pick(this.everybody)
+    const victim = this.#rng.pick(this.everybody)
     const { process } = victim
     const { name } = process
-    const other = this.#dice.pick(this.members)
-    this.#dice.pick([
+    const other = this.#rng.pick(this.members)
+    this.#rng.pick([
       () => this.network.cut(name, other),
       () => this.network.cut(other, name),
       () => this.heal(),
       () => this.network.break(name, other),
       () => process.pause(),
       () => process.resume(),
-      () => process.slowDown(this.#dice.pick([0, 1_000, 50_000])),
+      () => process.slowDown(this.#rng.pick([0, 1_000, 50_000])),
       () => (process.alive ? process.crash() : victim.start()),
     ])()
   }
@@ -51,7 +51,7 @@ class FaultyWorld extends ControlWorld {
   /** Lets up to two seconds pass, and checks ten times what must always hold. */
   async goOn(): Promise<void> {
     for (let i = 0; i < 10; i++) {
-      await this.seconds(this.#dice.fraction() * 0.2)
+      await this.seconds(this.#rng.fraction() * 0.2)
       expect(this.bugs).toEqual([])
       for (const server of this.servers) this.#checkLease(server)
     }
@@ -62,13 +62,13 @@ class FaultyWorld extends ControlWorld {
    * registration.
    */
   #checkLease({ id, incarnation, hasLease }: PretendServer): void {
-    const life = `${id} ${incarnation}`
+    const member = `${id} ${incarnation}`
     for (const { zxid, nodes } of this.trees) {
       const data = nodes.get(`/catenary/servers/${id}`)?.data
       const registration = data ? registrationFromJson(new TextDecoder().decode(data)) : null
-      const seenAt = this.#registeredAt.get(life) ?? Number.POSITIVE_INFINITY
-      if (registration?.incarnation === incarnation) this.#registeredAt.set(life, Math.min(zxid, seenAt))
-      else if (hasLease) expect(zxid, life).toBeLessThan(seenAt)
+      const seenAt = this.#registeredAt.get(member) ?? Number.POSITIVE_INFINITY
+      if (registration?.incarnation === incarnation) this.#registeredAt.set(member, Math.min(zxid, seenAt))
+      else if (hasLease) expect(zxid, member).toBeLessThan(seenAt)
     }
   }
 

@@ -4,8 +4,8 @@ import { ControlWorld } from './control-world.ts'
 
 const SEEDS = 40
 
-/** The life that the registration of n1 names. */
-const lifeIn = (world: ControlWorld): number => {
+/** The incarnation that the registration of n1 names. */
+const incarnationIn = (world: ControlWorld): number => {
   const text = world.text('/catenary/servers/n1')
   return text === null ? 0 : (registrationFromJson(text)?.incarnation ?? 0)
 }
@@ -13,7 +13,7 @@ const lifeIn = (world: ControlWorld): number => {
 describe('a renewal that arrives late', () => {
   // A member with a slow link to the leader delays a renewal. Its server is killed, and restarts with another
   // member.
-  test('names no life that is over', async () => {
+  test('names no incarnation that is over', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new ControlWorld(seed, { size: 3 })
       world.startManager('manager-1')
@@ -23,7 +23,7 @@ describe('a renewal that arrives late', () => {
       const follower = world.members.find((name) => name !== leader) ?? ''
       world.network.slow(follower, leader, 6_000)
       await world.seconds(0.2 + (seed % 10) / 10)
-      const first = lifeIn(world)
+      const first = incarnationIn(world)
       expect(first, `seed ${seed}`).toBeGreaterThan(0)
       server.process.crash()
       await world.seconds(0.02)
@@ -31,13 +31,13 @@ describe('a renewal that arrives late', () => {
       let newest = first
       for (let i = 0; i < 400; i++) {
         await world.seconds(0.01)
-        const life = lifeIn(world)
-        if (life !== 0) expect(life, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
-        newest = Math.max(newest, life)
+        const incarnation = incarnationIn(world)
+        if (incarnation !== 0) expect(incarnation, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
+        newest = Math.max(newest, incarnation)
       }
       world.heal()
       await world.seconds(5)
-      expect(lifeIn(world), `seed ${seed}`).toBeGreaterThan(first)
+      expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(first)
       expect(world.bugs).toEqual([])
     }
   })

@@ -102,7 +102,7 @@ test('an incarnation that was dropped does not come back with the new session', 
   expect(world.bugs).toEqual([])
 })
 
-test('a server whose move is refused for good ends its life once, and registers when it may', async () => {
+test('a server whose move is refused for good ends its incarnation once, and registers when it may', async () => {
   const { world, n1, operator, set, registered } = await running()
   const allow = (perms: number) =>
     operator.ask((client) => client.setAcl(PATHS.servers, [{ perms, id: { scheme: 'world', id: 'anyone' } }]))

@@ -12,11 +12,11 @@ const SIGNS: Readonly<Record<OperationView['state'], string>> = {
 }
 
 function OperationLine(props: { readonly operation: OperationView; readonly bad: boolean }) {
-  const { text, state, answer, judged } = props.operation
+  const { text, state, answer, checked } = props.operation
   return (
     <li
       class={`operation ${state} ${props.bad ? 'bad' : ''}`}
-      title={judged ? text : `${text} (weak: not judged)`}
+      title={checked ? text : `${text} (weak: not checked)`}
     >
       <span class="sign" aria-hidden="true">
         {SIGNS[state]}
@@ -31,7 +31,7 @@ function OperationLine(props: { readonly operation: OperationView; readonly bad:
 interface ClientCardProps {
   readonly client: ClientView
   readonly selected: boolean
-  /** Ids of operations that the judge names, joined. */
+  /** Ids of operations that the checker names, joined. */
   readonly culprits: string
   readonly at: CardBox
 }

@@ -23,7 +23,7 @@ interface FigureProps {
   readonly view: Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
   /** Null: the first one. */
   readonly chain: string | null
-  /** Operations that the judge names. */
+  /** Operations that the checker names. */
   readonly culprits?: readonly number[]
   /** True: the cards are low, and show only what a story speaks of. */
   readonly brief?: boolean

@@ -4,7 +4,7 @@ import { type Slide, slidesOf, titleOf } from '../../chapters/place.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, usePage } from '../run/page.ts'
-import { ChapterTurn } from './chapter-turn.tsx'
+import { ChapterNavigation } from './chapter-navigation.tsx'
 import { chapterOf, openChapter, openPlace } from './open-scenario.ts'
 import { Welcome } from './welcome.tsx'
 
@@ -87,14 +87,14 @@ export const Guide = memo(({ state }: { readonly state: PageState }) => {
   return (
     <nav class={chapter === null ? 'guide' : 'guide in-chapter'} aria-label="guide">
       <div class="guide-top">
-        <ChapterTurn by={-1} />
+        <ChapterNavigation by={-1} />
         <Select
           name="chapter"
           value={id ?? ''}
           options={CONTENTS}
           onChange={(to) => openChapter(page, to || null)}
         />
-        <ChapterTurn by={1} />
+        <ChapterNavigation by={1} />
       </div>
       <div class="guide-text">
         {chapter === null ? <Welcome /> : <ChapterPage key={id} chapter={chapter} />}

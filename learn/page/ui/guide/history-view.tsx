@@ -2,9 +2,9 @@ import { useMemo, useRef, useState } from 'preact/hooks'
 import {
   type Bar,
   type BarVerdict,
+  checkBars,
   dragged,
   type Grip,
-  judgeBars,
   nameOf,
   TIME_END,
   TIME_STEP,
@@ -26,13 +26,13 @@ const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_STEP, Arr
 
 const percent = (time: number) => `${(100 * time) / TIME_END}%`
 
-/** A history whose operations the visitor drags. The judge is silent until it is asked, or a bar changes. */
+/** A history whose operations the visitor drags. The checker is silent until it is asked, or a bar changes. */
 export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePage()
   const isAsked = page.state.picture > 0
   const ask = () => page.set({ picture: 1 })
-  const verdict = useMemo(() => (isAsked ? judgeBars(bars) : null), [bars, isAsked])
+  const verdict = useMemo(() => (isAsked ? checkBars(bars) : null), [bars, isAsked])
   const change = (next: readonly Bar[]) => {
     setBars(next)
     if (!isAsked) ask()
@@ -65,7 +65,7 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
       <Verdict verdict={verdict} />
       <p class="bars-tools">
         <button type="button" class="primary" disabled={isAsked} onClick={ask}>
-          Ask the judge
+          Ask the checker
         </button>
         {(['read', 'write'] as const).map((kind) => (
           <button key={kind} type="button" disabled={bars.length === BARS_MAX} onClick={() => add(kind)}>
@@ -84,7 +84,7 @@ function Verdict({ verdict }: { readonly verdict: BarVerdict | null }) {
   return (
     <p class="bars-verdict" role="status" data-linearizable={verdict?.isLinearizable}>
       {verdict === null ? (
-        'Is this history linearizable? Decide first. Then ask the judge, or drag a bar or one of its ends.'
+        'Is this history linearizable? Decide first. Then ask the checker, or drag a bar or one of its ends.'
       ) : (
         <>
           <b>{verdict.isLinearizable ? '✓ Linearizable' : '✕ Not linearizable'}</b>: {verdict.why}.
@@ -169,7 +169,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   )
 }
 
-/** Draws the judge's order as a line through the bars, which never goes back in time. */
+/** Draws the checker's order as a line through the bars, which never goes back in time. */
 function Order({ points, rows }: Pick<BarVerdict, 'points'> & { readonly rows: number }) {
   const places = points.map(({ index, at }) => ({ x: percent(at), y: `${(100 * (index + 0.82)) / rows}%` }))
   return (

@@ -2,7 +2,7 @@ import { slidesOf, titleOf } from '../../chapters/place.ts'
 import { setLecture } from '../panels/top-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
-import { ChapterTurn } from './chapter-turn.tsx'
+import { ChapterNavigation } from './chapter-navigation.tsx'
 import { openPlace, placeOf } from './open-scenario.ts'
 
 /** The one line above a lecture's picture: the chapter, its slides, and the way out. */
@@ -12,8 +12,8 @@ export function LectureStrip() {
   const slides = place === null ? [] : slidesOf(place.chapter)
   return (
     <section class="lecture-strip" aria-label="lecture">
-      <ChapterTurn by={-1} />
-      <ChapterTurn by={1} />
+      <ChapterNavigation by={-1} />
+      <ChapterNavigation by={1} />
       <h2>{place === null ? 'A chain, while it runs' : `${place.chapter.number}. ${place.chapter.title}`}</h2>
       {place !== null && (
         <Select

@@ -139,13 +139,13 @@ export function BoardStops() {
   if (told === null)
     return (
       <StopBar playing={playing} onPlay={onPlay}>
-        This run has left the story, so it has no stops. The judge still watches it.{' '}
+        This run has left the story, so it has no stops. The checker still watches it.{' '}
         <button type="button" class="link" onClick={() => onGo(0)}>
           Begin the story again
         </button>
       </StopBar>
     )
-  const isWrong = board.verdict.judgement === 'not-linearizable' || board.verdict.violations.length > 0
+  const isWrong = board.verdict.conclusion === 'not-linearizable' || board.verdict.violations.length > 0
   return (
     <StopBar
       at={isAtStop ? stop : stop + 0.5}

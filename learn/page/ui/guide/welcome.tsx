@@ -3,7 +3,7 @@ import { CHAPTERS } from '../../chapters/chapters.ts'
 import { PLANE_SHAPES } from '../figure/message-dot.tsx'
 import { usePage } from '../run/page.ts'
 import type { Runner } from '../run/runner.ts'
-import { turnChapter } from './chapter-turn.tsx'
+import { changeChapter } from './chapter-navigation.tsx'
 import { openChapter } from './open-scenario.ts'
 
 const LEGEND: readonly (readonly [Plane, string])[] = [
@@ -53,7 +53,7 @@ export function Welcome() {
       </p>
       <ol class="scenarios">
         <li>
-          <button type="button" class="primary" onClick={() => turnChapter(page, 1)}>
+          <button type="button" class="primary" onClick={() => changeChapter(page, 1)}>
             Begin with chapter 1 ›
           </button>
         </li>

@@ -42,7 +42,7 @@ export function flowsOf(
 }
 
 /**
- * How much a number of a replica grows in a second. Null: it is another life's, or one of the looks lacks it.
+ * How much a number of a replica grows in a second. Null: it is another incarnation's, or one of the looks lacks it.
  */
 export function growth(
   before: LiveSnapshot | null,

@@ -7,7 +7,7 @@ import { whyIsSilent } from './live-board.ts'
 import { shortNumber } from './short-number.ts'
 
 /** The real cluster, for the parts of cards that only it has. */
-export interface LiveSight {
+export interface CardData {
   readonly snapshot: LiveSnapshot
   readonly controls: LiveControls | null
   /** A second, of a server in the chain that is drawn; null: not known. */
@@ -15,14 +15,14 @@ export interface LiveSight {
   readonly act: (process: string, what: 'kill' | 'restart') => void
 }
 
-export const LiveSightContext = createContext<LiveSight | null>(null)
+export const CardDataContext = createContext<CardData | null>(null)
 
 export const LIVE_PARTS: CardParts = {
   Name: ({ node }) => <b class="live-name">{shortName(node.name)}</b>,
   More: ({ name }) => {
-    const sight = useContext(LiveSightContext)
-    if (sight === null) return null
-    const { snapshot } = sight
+    const cardData = useContext(CardDataContext)
+    if (cardData === null) return null
+    const { snapshot } = cardData
     const server = snapshot.servers.find((each) => each.name === name)
     const coordinator = snapshot.coordinators.find((each) => each.name === name)
     const why = whyIsSilent(snapshot, name)
@@ -32,7 +32,7 @@ export const LIVE_PARTS: CardParts = {
         {(server ?? coordinator)?.isLate === true && (
           <p class="why">Its state is unknown: it has not answered in time. This is what it said before.</p>
         )}
-        {why === null && server !== undefined && <ServerFacts server={server} sight={sight} />}
+        {why === null && server !== undefined && <ServerFacts server={server} cardData={cardData} />}
         {why === null && coordinator !== undefined && <CoordinatorFacts coordinator={coordinator} />}
         <p class="live-foot">
           <ActButton name={name} />
@@ -45,10 +45,10 @@ export const LIVE_PARTS: CardParts = {
 
 /** Stops or starts a process. It is shown only for those that the server of the page has started. */
 export function ActButton({ name }: { readonly name: string }) {
-  const sight = useContext(LiveSightContext)
-  const process = sight?.controls?.processes.find((each) => each.name === name)
-  if (sight == null || process === undefined) return null
-  const busy = sight.controls?.busy ?? null
+  const cardData = useContext(CardDataContext)
+  const process = cardData?.controls?.processes.find((each) => each.name === name)
+  if (cardData == null || process === undefined) return null
+  const busy = cardData.controls?.busy ?? null
   const what = process.runs ? 'kill' : 'restart'
   return (
     <button
@@ -57,23 +57,23 @@ export function ActButton({ name }: { readonly name: string }) {
       disabled={busy !== null}
       title={busy ?? undefined}
       aria-label={`${what} ${name}`}
-      onClick={() => sight.act(name, what)}
+      onClick={() => cardData.act(name, what)}
     >
       {what}
     </button>
   )
 }
 
-function ServerFacts({ server, sight }: { readonly server: LiveServer; readonly sight: LiveSight }) {
+function ServerFacts({ server, cardData }: { readonly server: LiveServer; readonly cardData: CardData }) {
   const { rates, replicas, storage } = server
   const dirty = replicas.reduce((sum, replica) => sum + replica.dirty, 0)
-  const questions = sight.versionQueries(server.name) ?? 0
+  const questions = cardData.versionQueries(server.name) ?? 0
   return (
     <p class="live-facts">
       {rates !== null && (
         <>
-          <Fact hint="at this server’s doors">{shortNumber(rates.readsPerSecond)} reads/s</Fact>
-          <Fact hint="at this server’s doors">{shortNumber(rates.writesPerSecond)} writes/s</Fact>
+          <Fact hint="at this server’s ports">{shortNumber(rates.readsPerSecond)} reads/s</Fact>
+          <Fact hint="at this server’s ports">{shortNumber(rates.writesPerSecond)} writes/s</Fact>
         </>
       )}
       {dirty > 0 && (

@@ -14,7 +14,7 @@ import { FlowLayer } from './flow-layer.tsx'
 import { HealthPage } from './health-page.tsx'
 import './live.css'
 import { liveBoard } from './live-board.ts'
-import { ActButton, LIVE_PARTS, type LiveSight, LiveSightContext } from './live-cards.tsx'
+import { ActButton, type CardData, CardDataContext, LIVE_PARTS } from './live-cards.tsx'
 import { act, type LiveState, type RatePoint, useLiveStream } from './live-stream.ts'
 import { SlotMap } from './slot-map.tsx'
 
@@ -102,7 +102,7 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
     () => liveBoard(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
     [snapshot, chain?.chain, cameMs, leaseLengthMs],
   )
-  const sight: LiveSight = {
+  const cardData: CardData = {
     snapshot,
     controls,
     versionQueries: (server) =>
@@ -112,7 +112,7 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
     act: (process, what) => void act(controls?.token ?? '', process, what).then(setProblem),
   }
   return (
-    <LiveSightContext.Provider value={sight}>
+    <CardDataContext.Provider value={cardData}>
       {problem !== null && (
         <p class="notice" role="alert">
           {problem}
@@ -134,7 +134,7 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
         </ClockContext.Provider>
       </CardPartsContext.Provider>
       {snapshot.strangers.length > 0 && <Strangers strangers={snapshot.strangers} />}
-    </LiveSightContext.Provider>
+    </CardDataContext.Provider>
   )
 }
 
@@ -189,7 +189,7 @@ function Charts({ points }: { readonly points: readonly RatePoint[] }) {
   return (
     <div class="live-charts">
       <Chart title="Requests answered" unit="per second" times={times} lines={rates} />
-      <Chart title="Latency at the servers’ doors" unit="ms" times={times} lines={latencies} />
+      <Chart title="Latency at the servers’ ports" unit="ms" times={times} lines={latencies} />
     </div>
   )
 }

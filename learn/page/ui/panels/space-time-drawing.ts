@@ -234,7 +234,7 @@ function drawOperation(
   const bad = picture.culprits.has(operation.id)
   const width = Math.max(3, endX - startX)
   context.fillStyle = bad ? paint.bad : operation.state === 'ok' ? paint.good : paint.soft
-  context.globalAlpha = bad || operation.judged ? 1 : 0.45
+  context.globalAlpha = bad || operation.checked ? 1 : 0.45
   context.fillRect(startX, middle - BAR / 2, width, BAR)
   context.globalAlpha = 1
   const text = operation.answer === null ? operation.text : `${operation.text} → ${operation.answer}`

@@ -18,7 +18,7 @@ const WIDTHS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
 const LISTED = 12
 const KEYS: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
-/** Some seconds of the visitor's life. */
+/** Some seconds of the visitor's incarnation. */
 const zoomFor = (speed: number): number => {
   const place = WIDTHS.findIndex((width) => width >= speed * 5000)
   return place < 0 ? WIDTHS.length - 1 : place

@@ -8,25 +8,25 @@ const HEADINGS = {
   unknown: ['?', 'Not decided'],
 } as const
 
-/** Shows the judge's verdict on what clients saw, and the promises that were broken. */
+/** Shows the checker's verdict on what clients saw, and the promises that were broken. */
 export const VerdictBar = memo(
   ({ verdict, clients }: { readonly verdict: BoardVerdict; readonly clients: BoardView['clients'] }) => {
     const { runner } = usePage()
-    const { judgement, operations, reason, violations } = verdict
-    const [sign, heading] = HEADINGS[judgement]
+    const { conclusion, operations, reason, violations } = verdict
+    const [sign, heading] = HEADINGS[conclusion]
     const all = clients.flatMap((client) =>
       client.operations.map((operation) => ({ ...operation, client: client.name })),
     )
     const culprits = verdict.culprits.flatMap((id) => all.find((operation) => operation.id === id) ?? [])
     return (
-      <section class={`verdict ${judgement}`} aria-label="the judge" aria-live="polite">
+      <section class={`verdict ${conclusion}`} aria-label="the checker" aria-live="polite">
         <p>
           <span class="verdict-sign" aria-hidden="true">
             {sign}
           </span>
           <b>{heading}</b>
           <span class="hint">
-            {operations} {operations === 1 ? 'operation' : 'operations'} judged
+            {operations} {operations === 1 ? 'operation' : 'operations'} checked
           </span>
         </p>
         {reason !== null && <p class="reason">{reason}</p>}

@@ -1,13 +1,13 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import { indexOfPlace, PROTOCOLS, replicasAtA } from '../../race/conditions.ts'
-import { type Figures, type Latency, PURPOSES, type ShownLane, type Sight } from '../../race/record.ts'
+import { type Figures, type Latency, PURPOSES, type ShownLane, type View } from '../../race/record.ts'
 import { usePainter } from '../run/page.ts'
 import { drawAnswers, drawMessages } from './track-drawing.ts'
 import { useSheet } from './use-sheet.ts'
 
 interface Moment {
   readonly lane: ShownLane
-  readonly sight: Sight
+  readonly view: View
   readonly nowMs: number
 }
 
@@ -32,7 +32,7 @@ const [TIE_FACTOR, TIE_MS] = [1.15, 7]
 
 /** One protocol: its replicas and clients, every answer so far, and the figures. */
 export function LaneCard(props: LaneCardProps) {
-  const { lane, nowMs, sight, isLookedAt } = props
+  const { lane, nowMs, view, isLookedAt } = props
   const { conditions } = lane
   const { title } = PROTOCOLS[lane.protocol]
   const [messages, answers] = [useSheet(), useSheet()]
@@ -61,13 +61,13 @@ export function LaneCard(props: LaneCardProps) {
           </span>
         )}
         <div class="lane-replicas">
-          {sight.busy.map((busy, replica) => (
-            <ReplicaBox key={replica} {...{ lane, nowMs, sight, replica, busy }} />
+          {view.busy.map((busy, replica) => (
+            <ReplicaBox key={replica} {...{ lane, nowMs, view, replica, busy }} />
           ))}
         </div>
         <div class="lane-clients">
-          <ClientBox name="A" last={sight.clients[0] ?? null} />
-          <ClientBox name="B" last={sight.clients[1] ?? null} />
+          <ClientBox name="A" last={view.clients[0] ?? null} />
+          <ClientBox name="B" last={view.clients[1] ?? null} />
         </div>
         <canvas ref={messages.canvas} role="img" aria-label="messages on their way" />
       </div>
@@ -79,7 +79,7 @@ export function LaneCard(props: LaneCardProps) {
   )
 }
 
-function roleOf({ lane, nowMs, sight: { members } }: Moment, replica: number): string {
+function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): string {
   const { conditions } = lane
   const { crash, slow, slowness } = conditions
   const { first } = PROTOCOLS[lane.protocol]
@@ -93,7 +93,7 @@ function roleOf({ lane, nowMs, sight: { members } }: Moment, replica: number): s
 }
 
 /** The box fills up with the replica's work of the last second. */
-function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: Sight['busy'][number] }) {
+function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: View['busy'][number] }) {
   const { lane, replica, busy } = props
   const { conditions } = lane
   const role = roleOf(props, replica)
@@ -126,7 +126,7 @@ function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: S
   )
 }
 
-function ClientBox({ name, last }: { readonly name: string; readonly last: Sight['clients'][number] }) {
+function ClientBox({ name, last }: { readonly name: string; readonly last: View['clients'][number] }) {
   if (last === null) return <span>client {name}</span>
   if (last === 'waits') return <span>{name} waits</span>
   return (
@@ -136,7 +136,7 @@ function ClientBox({ name, last }: { readonly name: string; readonly last: Sight
   )
 }
 
-function FigureTable({ lane, sight: { figures }, field }: LaneCardProps) {
+function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
   const cell = (kind: 'read' | 'write', column: keyof Latency) => {
     const ms = figures[kind][column]

@@ -22,8 +22,8 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
   const [player] = useState(() => new RacePlayer(page, scenario, () => again((count) => count + 1)))
   useLayoutEffect(() => player.open(), [player])
   const { lanes, nowMs, stops, stop, isAtStop, isWaiting } = player
-  const rows = lanes.map((lane) => ({ lane, sight: lane.sightAt(nowMs) }))
-  const field = rows.map(({ sight }) => sight.figures)
+  const rows = lanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
+  const field = rows.map(({ view }) => view.figures)
   const look = isAtStop ? (stops[stop]?.look ?? []) : []
   return (
     <div class="race">

@@ -1,4 +1,4 @@
-import { turnChapter } from '../guide/chapter-turn.tsx'
+import { changeChapter } from '../guide/chapter-navigation.tsx'
 import { JUMPS, jumpTo, SPEEDS } from '../panels/time-bar.tsx'
 import { setLecture } from '../panels/top-bar.tsx'
 import { type Page, showsBoard } from './page.ts'
@@ -32,7 +32,7 @@ function press(page: Page, key: string): boolean {
   if (by !== undefined && player !== null) player.turn(by)
   else if (key === ' ' && player?.toggle) player.toggle()
   else if (state.embed) return false
-  else if (by !== undefined && state.lecture && state.scenario === null) turnChapter(page, by)
+  else if (by !== undefined && state.lecture && state.scenario === null) changeChapter(page, by)
   else if (key === 'f') setLecture(page, !state.lecture)
   else if (key === 'g') page.set({ guideOpen: !state.guideOpen })
   else if (key === '?') page.set({ dialog: 'keys' })

@@ -101,10 +101,10 @@ function Run({ state }: { readonly state: BoardState }) {
       )}
       <div role="status">
         {state.violations.length === 0 && (
-          <p class="judged passed">This run has violated no property so far.</p>
+          <p class="checked passed">This run has violated no property so far.</p>
         )}
         {state.violations.map(({ text, detail, step }) => (
-          <p key={text} class="judged failed">
+          <p key={text} class="checked failed">
             <b>
               Step {step} violates “{text}”:
             </b>{' '}

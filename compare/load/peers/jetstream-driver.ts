@@ -1,0 +1,104 @@
+/**
+ * The text protocol of NATS, as far as a JetStream key-value bucket needs it: direct gets, and publishes with
+ * their acknowledgement.
+ */
+import type { WireOperation } from '../target.ts'
+import { type Driver, ProtocolError, type Wire } from './connection.ts'
+
+const CR = 13
+const LF = 10
+const SPACE = 32
+/** Headers of an answer begin so; a status follows only where it is not the message itself. */
+const HEADER_VERSION = 'NATS/1.0'
+/**
+ * While a bucket has no leader its servers refuse at once. The official clients wait so long before they try
+ * again; a load that did not would only count refusals.
+ */
+const NO_RESPONDERS_PAUSE_MS = 250
+const PUB_ACK = '{"stream"'
+
+export class JetStreamDriver implements Driver {
+  readonly #wire: Wire
+  readonly #getPrefix: string
+  readonly #putPrefix: string
+  readonly #inbox: string
+
+  /** @param inbox - a subject that nobody else uses. */
+  constructor(wire: Wire, options: { readonly bucket: string; readonly inbox: string }) {
+    this.#wire = wire
+    this.#putPrefix = `$KV.${options.bucket}.`
+    this.#getPrefix = `$JS.API.DIRECT.GET.KV_${options.bucket}.${this.#putPrefix}`
+    this.#inbox = `${options.inbox}.`
+  }
+
+  begin(): void {
+    const options = { verbose: false, headers: true, no_responders: true, lang: 'catenary', version: '1' }
+    this.#wire.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
+  }
+
+  request(call: number, operation: WireOperation): void {
+    const { out } = this.#wire
+    const token = tokenOf(operation.key)
+    if (!('value' in operation))
+      return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${call} 0\r\n\r\n`)
+    out.text(`PUB ${this.#putPrefix}${token} ${this.#inbox}${call} ${operation.value.length}\r\n`)
+    out.put(operation.value)
+    out.text('\r\n')
+  }
+
+  /** An answer can get lost without any connection having broken: each operation is given up by itself. */
+  cancel(): void {}
+
+  take(bytes: Buffer, at: number): number {
+    const lineEnd = bytes.indexOf(LF, at) - 1
+    if (lineEnd < 0) return -1
+    if (bytes[lineEnd] !== CR) throw new ProtocolError('a line of NATS must end in CR LF')
+    const next = lineEnd + 2
+    const line = bytes.toString('latin1', at, lineEnd)
+    if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#takeMessage(bytes, next, line)
+    if (line === 'PING') {
+      this.#wire.out.text('PONG\r\n')
+      this.#wire.flushSoon()
+    } else if (line === 'PONG') this.#wire.ready()
+    else if (line.startsWith('-ERR')) throw new ProtocolError(line)
+    return next
+  }
+
+  /** `MSG subject sid [reply] bytes`, or `HMSG subject sid [reply] header-bytes bytes`. */
+  #takeMessage(bytes: Buffer, from: number, line: string): number {
+    const [kind, subject = '', ...words] = line.split(' ')
+    const end = from + Number(words.at(-1))
+    if (bytes.length < end + 2) return -1
+    const call = Number(subject.slice(this.#inbox.length))
+    if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
+    else {
+      const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK.length) === PUB_ACK
+      this.#wire.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
+    }
+    return end + 2
+  }
+
+  #onHeaders(call: number, bytes: Buffer, from: number): void {
+    const statusAt = from + HEADER_VERSION.length
+    const hasStatus = bytes[statusAt] === SPACE
+    const status = hasStatus ? bytes.toString('latin1', statusAt + 1, bytes.indexOf(CR, statusAt)) : ''
+    if (!hasStatus || status.startsWith('404')) this.#wire.answer(call, null)
+    else if (!status.startsWith('503')) this.#wire.answer(call, `jetstream answers ${status}`)
+    else
+      setTimeout(
+        () => this.#wire.answer(call, 'jetstream has nobody to answer (503)'),
+        NO_RESPONDERS_PAUSE_MS,
+      )
+  }
+}
+
+const PLAIN = /^[\w/-]+$/
+
+/**
+ * A key as one token of a subject: what a token cannot hold, and `=` itself, is written as `=` and two
+ * hexadecimal digits.
+ */
+export function tokenOf(key: string): string {
+  if (PLAIN.test(key)) return key
+  return key.replace(/[^\w/-]/g, (char) => `=${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
+}

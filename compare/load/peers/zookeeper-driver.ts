@@ -1,0 +1,108 @@
+/** One ZooKeeper session: requests are written into the buffer of the turn, replies come in order. */
+import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
+import type { Request } from '../../../protocol/zookeeper/ops.ts'
+import { XIDS } from '../../../protocol/zookeeper/ops.ts'
+import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
+import type { WireOperation } from '../target.ts'
+import { type Driver, ProtocolError, type Wire } from './connection.ts'
+
+/** The znode below which the keys are stored. */
+const PARENT = '/bench'
+/** The number of requests whose reply ends no operation: of the parent, and of each `sync`. */
+const XID_ASIDE = 0
+const ERR = { noNode: -101, nodeExists: -110 } as const
+
+const SESSION_TIMEOUT_MS = 30_000
+const HEADER_BYTES = 16
+
+export class ZooKeeperDriver implements Driver {
+  readonly #wire: Wire
+  readonly #syncs: boolean
+  #state: 'connecting' | 'making the parent' | 'ready' = 'connecting'
+
+  /** @param syncs - a read is `sync` and then `getData`, answered when both are. */
+  constructor(wire: Wire, syncs: boolean) {
+    this.#wire = wire
+    this.#syncs = syncs
+  }
+
+  begin(): void {
+    this.#wire.out.put(newSessionRequest(SESSION_TIMEOUT_MS))
+    this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
+  }
+
+  request(call: number, operation: WireOperation): void {
+    const path = pathOf(operation.key)
+    const xid = call + 1
+    if (!('value' in operation)) {
+      if (this.#syncs) this.#send(XID_ASIDE, { type: 'sync', path })
+      this.#send(xid, { type: 'getData', path, watch: false })
+    } else if (operation.type === 'update')
+      this.#send(xid, { type: 'setData', path, data: operation.value, version: -1 })
+    else this.#send(xid, { type: 'create', path, data: operation.value, acl: OPEN_ACL, flags: 0 })
+  }
+
+  take(bytes: Buffer, at: number): number {
+    if (bytes.length - at < 4) return -1
+    const end = at + 4 + bytes.readUInt32BE(at)
+    if (end > bytes.length) return -1
+    if (this.#state === 'connecting') {
+      if (end - at < 12 || bytes.readInt32BE(at + 8) <= 0) throw new ProtocolError('no session was granted')
+      this.#state = 'making the parent'
+    } else {
+      if (end - at < 4 + HEADER_BYTES) throw new ProtocolError('a reply without a header')
+      this.#onReply(bytes.readInt32BE(at + 4), bytes.readInt32BE(at + 16))
+    }
+    return end
+  }
+
+  /** The session is pinged far more often than its timeout asks for. */
+  onTick(): void {
+    this.#send(XIDS.ping, { type: 'ping' })
+  }
+
+  #onReply(xid: number, err: number): void {
+    if (xid < 0) return // a ping's
+    if (xid !== XID_ASIDE) return this.#onAnswer(xid - 1, err)
+    if (err !== 0 && !(err === ERR.nodeExists && this.#state !== 'ready'))
+      throw new ProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
+    if (this.#state === 'ready') return
+    this.#state = 'ready'
+    this.#wire.ready()
+  }
+
+  #onAnswer(call: number, err: number): void {
+    if (err === 0) return this.#wire.answer(call, null)
+    const operation = this.#wire.operationOf(call)
+    if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
+      return this.#wire.answer(call, null)
+    if (err !== ERR.nodeExists || operation.type !== 'insert')
+      return this.#wire.answer(call, `${operation.type} ${pathOf(operation.key)}: error ${err}`)
+    // A load that is repeated inserts what is there: it is written all the same, as by the other stores.
+    this.request(call, { ...operation, type: 'update' })
+    this.#wire.flushSoon()
+  }
+
+  #send(xid: number, request: Request): void {
+    this.#wire.out.put(encodeRequest(xid, request))
+  }
+}
+
+/** The first packet of a connection that asks for a session of its own. */
+export const newSessionRequest = (timeoutMs: number): Uint8Array =>
+  encodeConnectRequest({
+    ...{ protocolVersion: 0, lastZxidSeen: 0, timeoutMs, readOnly: false },
+    ...{ sessionId: 0n, password: new Uint8Array(16) },
+  })
+
+const PLAIN = /^[\w:=@+-]+$/
+
+/**
+ * A key as the last component of a path: what a path cannot hold, and `%` itself, is written as `%` and two
+ * hexadecimal digits.
+ */
+export function pathOf(key: string): string {
+  if (PLAIN.test(key)) return `${PARENT}/${key}`
+  const escaped = key.replace(/[^\w:=@+-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
+  return `${PARENT}/${escaped}`
+}

@@ -1,0 +1,47 @@
+import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
+import { SUPER } from '../znodes/identities.ts'
+import { DEFAULT_WORDS } from '../zookeeper/four-letter-words.ts'
+import type { ListenerLimits } from '../zookeeper/service.ts'
+import type { MemberSettings } from './options.ts'
+
+const ZOOKEEPER_TICK_MS = 500
+/**
+ * ZooKeeper grants 20 ticks at most, which are 40 s with its usual tick. Programs such as Patroni ask for 30
+ * s and rely on it without a look at what they got. Our tick is shorter, and must not make their sessions
+ * shorter.
+ */
+const LONG_SESSION_MS = 40_000
+const INT_MAX = 0x7fffffff
+const MAX_CLIENT_CONNECTIONS = 60
+/** This many sessions take 100 MB. */
+const SESSIONS_MAX = 200_000
+const SLOW_CLIENT_MS = 30_000
+const HELD_BYTES_MAX = 256 * 1024 * 1024
+
+/** The least and the greatest session timeout that clients are granted. */
+export function sessionBounds(
+  settings: Pick<MemberSettings, 'zookeeperTickMs' | 'minSessionTimeoutMs' | 'maxSessionTimeoutMs'>,
+): ListenerLimits['sessionTimeout'] {
+  const { zookeeperTickMs: tickMs = ZOOKEEPER_TICK_MS } = settings
+  const { minSessionTimeoutMs = 2 * tickMs, maxSessionTimeoutMs = Math.max(20 * tickMs, LONG_SESSION_MS) } =
+    settings
+  return { minMs: Math.min(minSessionTimeoutMs, INT_MAX), maxMs: Math.min(maxSessionTimeoutMs, INT_MAX) }
+}
+
+/** The limits for a member's clients. */
+export function listenerLimits(settings: MemberSettings): ListenerLimits & { readonly tickMs: number } {
+  const tickMs = settings.zookeeperTickMs ?? ZOOKEEPER_TICK_MS
+  return {
+    tickMs,
+    sessionTimeout: sessionBounds(settings),
+    maxClientConnections: settings.maxClientConnections ?? MAX_CLIENT_CONNECTIONS,
+    packetBytesMax: settings.packetBytesMax ?? PACKET_BYTES_MAX,
+    fourLetterWords: settings.fourLetterWords ?? DEFAULT_WORDS,
+    superDigest: settings.superDigest ?? null,
+    trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPER])],
+    extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
+    heldBytesMax: settings.heldBytesMax ?? HELD_BYTES_MAX,
+    sessionsMax: settings.sessionsMax ?? SESSIONS_MAX,
+    slowClientMs: settings.slowClientMs ?? SLOW_CLIENT_MS,
+  }
+}

@@ -1,0 +1,70 @@
+/** The data for the answers to four-letter words. */
+import type { Session } from '../znodes/tree.ts'
+import type { WatchTable } from '../znodes/watches.ts'
+import type { ConnectionTraffic, ListenerTraffic } from './traffic.ts'
+
+/** Names and values, as `conf` and `envi` list them. */
+export type Pairs = readonly (readonly [name: string, value: string | number])[]
+
+/** The facts that the coordinator knows about itself. */
+export interface ServerFacts {
+  readonly serving: boolean
+  readonly mode: 'leader' | 'follower' | 'standalone'
+  readonly zxid: number
+  readonly nodeCount: number
+  readonly ephemeralsCount: number
+  readonly sessionCount: number
+  /** Size of all paths and data, some seconds ago. */
+  readonly dataBytes: number
+  /** Number of leaders that this coordinator has followed or been. */
+  readonly elections: number
+  /** Number of log entries that are not in a snapshot yet. */
+  readonly logEntries: number
+  readonly snapshotZxid: number
+  readonly upMs: number
+  /** Only the leader knows this. */
+  readonly followers: { readonly count: number; readonly synced: number } | null
+}
+
+/** The facts that only the process knows. */
+export interface ProcessFacts {
+  configuration(): Pairs
+  environment(): Pairs
+  /** Size of snapshots and log on the disk. */
+  dataBytes(): number
+  logBytes(): number
+  /** File descriptors of this process; null if the system does not tell. */
+  fileDescriptors(): { readonly open: number; readonly max: number } | null
+}
+
+export const NO_PROCESS_FACTS: ProcessFacts = {
+  configuration: () => [],
+  environment: () => [],
+  dataBytes: () => 0,
+  logBytes: () => 0,
+  fileDescriptors: () => null,
+}
+
+export interface ConnectionView {
+  /** `address:port`. */
+  readonly remote: string
+  /** Time of the process's monotonic clock. */
+  readonly openedMs: number
+  readonly isReading: boolean
+  readonly greeting: { readonly number: number } | null
+  /** Id of the session; 0n: none yet. */
+  readonly session: bigint
+  readonly timeoutMs: number
+  readonly traffic: ConnectionTraffic
+}
+
+export interface ServerView {
+  readonly facts: ServerFacts
+  readonly processFacts: ProcessFacts
+  readonly connections: readonly ConnectionView[]
+  readonly sessions: readonly Session[]
+  readonly watches: WatchTable
+  readonly traffic: ListenerTraffic
+  /** The difference between the wall clock and the monotonic clock. */
+  readonly wallOffsetMs: number
+}

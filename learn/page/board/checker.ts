@@ -1,0 +1,87 @@
+import { check } from '../../../sim/checker/check.ts'
+import { keyValueModel } from '../../../sim/checker/models/key-value.ts'
+import type { HistoryEvent, Operation } from '../../../sim/checker/operations.ts'
+import type { PartVerdict } from '../../../sim/checker/verdict.ts'
+import { operationsOf } from '../../../sim/client/history.ts'
+import type { BoardVerdict, ViolationView } from './view.ts'
+
+/** Effort for the history of one key, each time that it has grown. */
+const CONFIGURATIONS_MAX = 100_000
+
+/** Judges the clients' history as it grows. Keys whose history has not changed keep their verdict. */
+export class Checker {
+  readonly #events: readonly HistoryEvent[]
+  /** The number of operations of each key, the number of those that had ended, and the verdict. */
+  readonly #parts = new Map<string, { readonly mark: string; readonly part: PartVerdict }>()
+  #checked = -1
+  #verdict: BoardVerdict = {
+    conclusion: 'linearizable',
+    operations: 0,
+    reason: null,
+    culprits: [],
+    violations: [],
+  }
+
+  constructor(events: readonly HistoryEvent[]) {
+    this.#events = events
+  }
+
+  /** Returns the same object as long as nothing has changed. */
+  verdict(violations: readonly ViolationView[], startUs: number): BoardVerdict {
+    if (this.#checked !== this.#events.length) {
+      this.#checked = this.#events.length
+      this.#verdict = { ...this.#judge(operationsOf(this.#events), startUs), violations }
+    } else if (this.#verdict.violations !== violations) this.#verdict = { ...this.#verdict, violations }
+    return this.#verdict
+  }
+
+  #judge(operations: readonly Operation[], startUs: number): Omit<BoardVerdict, 'violations'> {
+    const parts = keyValueModel.partition(operations).map((part) => this.#partOf(part.name, part.operations))
+    const wrong = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
+    const unknown = parts.find(({ conclusion }) => conclusion === 'unknown')
+    const shown = wrong ?? unknown
+    return {
+      conclusion: shown?.conclusion ?? 'linearizable',
+      operations: operations.length,
+      reason: shown === undefined || shown.reason === null ? null : inPageTime(shown.reason, startUs),
+      culprits: wrong === undefined ? [] : culpritsOf(wrong),
+    }
+  }
+
+  #partOf(name: string, operations: readonly Operation[]): PartVerdict {
+    const ended = operations.filter((operation) => operation.return !== Number.POSITIVE_INFINITY).length
+    const mark = `${operations.length} ${ended}`
+    const known = this.#parts.get(name)
+    if (known?.mark === mark) return known.part
+    const limits = { configurationsMax: CONFIGURATIONS_MAX }
+    const { parts } = check(operations, { model: 'key-value', limits })
+    const part = parts.find(({ conclusion }) => conclusion !== 'linearizable') ?? parts[0]
+    if (part === undefined) throw new Error(`key ${name}: nothing to judge`)
+    this.#parts.set(name, { mark, part })
+    return part
+  }
+}
+
+const WHO_AND_WHEN = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))?\)/g
+
+function culpritsOf({ reason, smallest }: PartVerdict): readonly number[] {
+  const mentions = [...(reason ?? '').matchAll(WHO_AND_WHEN)]
+  const all = smallest ?? []
+  const named = all.filter(({ process, call }) =>
+    mentions.some(([, who, , from]) => who === process && Number(from) === call),
+  )
+  return (named.length >= 2 ? named : all).map(({ id }) => id)
+}
+
+/**
+ * The checker names times in microseconds since the machines were switched on. This changes them to the
+ * visitor's time.
+ */
+const inPageTime = (reason: string, startUs: number): string =>
+  reason.replace(
+    WHO_AND_WHEN,
+    (_, who: string, open: string | undefined, from: string, to: string | undefined) => {
+      const ms = (us: string) => Math.round((Number(us) - startUs) / 1000)
+      return `(${who}, ${open ?? ''}${ms(from)}${to === undefined ? '' : ` to ${ms(to)}`} ms)`
+    },
+  )

@@ -1,0 +1,61 @@
+import { CLIENT_ITEMS_MAX, PAYLOAD_BYTES_MAX, PAYLOAD_ITEMS_MAX } from '../limits.ts'
+import { beginPayload, type FieldWriter } from './field-writer.ts'
+import type { FieldReader } from './fields.ts'
+
+/**
+ * The first byte of every payload: the family of its messages. A server's port receives all that are not for
+ * clients. After `cluster` come the id of the cluster that the messages are for, and their own family.
+ */
+export const FAMILY = { client: 1, server: 2, chain: 3, cluster: 4 } as const
+
+/** Reads the family of the messages, whichever cluster they are for. */
+export function familyIn(reader: FieldReader): number {
+  const family = reader.byte()
+  if (family !== FAMILY.cluster) return family
+  reader.name()
+  return reader.byte()
+}
+
+/**
+ * Encodes messages into as many payloads as their receiver needs. A receiver bounds the messages, the list
+ * items and the bytes of each payload. Every sender of batches uses this function.
+ *
+ * @param messagesMax - most messages of this family that the receiver takes in one payload.
+ * @param cluster - the only cluster that they are for; '' if the sender knows none yet.
+ */
+export function encodePayloads<Message>(
+  family: number,
+  messages: readonly Message[],
+  messagesMax: number,
+  write: (to: FieldWriter, message: Message) => void,
+  cluster = '',
+): Uint8Array[] {
+  const payloads: Uint8Array[] = []
+  const itemsMax = family === FAMILY.client ? CLIENT_ITEMS_MAX : PAYLOAD_ITEMS_MAX
+  let to = begin(family, cluster)
+  let count = 0
+  for (const message of messages) {
+    const { length } = to
+    write(to, message)
+    if (count > 0 && (count >= messagesMax || to.length > PAYLOAD_BYTES_MAX || to.items > itemsMax)) {
+      to.rewind(length)
+      payloads.push(to.end())
+      to = begin(family, cluster)
+      write(to, message)
+      count = 0
+    }
+    count++
+  }
+  if (count > 0) payloads.push(to.end())
+  return payloads
+}
+
+function begin(family: number, cluster: string): FieldWriter {
+  const to = beginPayload()
+  if (cluster !== '') {
+    to.byte(FAMILY.cluster)
+    to.name(cluster)
+  }
+  to.byte(family)
+  return to
+}

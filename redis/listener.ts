@@ -1,0 +1,240 @@
+/**
+ * The Redis listener of a data server. It speaks RESP2 and RESP3, and shows the cluster as a Redis Cluster. Its
+ * requests to the store take the same way as those of native clients.
+ */
+
+import { ownerOf, type Principal } from '../protocol/access.ts'
+import type { Key } from '../protocol/ids.ts'
+import { SLOT_COUNT } from '../protocol/slots.ts'
+import { HeldBytes } from '../transport/held-bytes.ts'
+import { UserShares } from '../transport/user-shares.ts'
+import { type Access, OPEN_ACCESS } from './access.ts'
+import { ChangeFollower } from './change-follower.ts'
+import { Channels } from './channels.ts'
+import { type Command, isWrite } from './command.ts'
+import { Connection, type ConnectionListener } from './connection.ts'
+import { Cursors } from './cursors.ts'
+import { HeldReplies } from './held-replies.ts'
+import { KeyspaceEvents } from './keyspace-events.ts'
+import { mayStaySubscribed, refusalOf } from './permissions.ts'
+import type { ClientSocket, RedisPorts } from './ports.ts'
+import type { ProgramHost } from './program-host.ts'
+import { COMMANDS } from './registry.ts'
+import { ReplyError, ReplyTooLong } from './reply-error.ts'
+import { ReplyWriter } from './reply-writer.ts'
+import type { Args } from './request-reader.ts'
+import { LIMITS, type Settings, settingsOf } from './settings.ts'
+import { Statistics } from './statistics.ts'
+import type { RedisStore } from './store.ts'
+import { Strangers, type StrangersOptions } from './strangers.ts'
+import { type Route, Topology } from './topology.ts'
+import { Tracking } from './tracking.ts'
+import { WritesOnWay } from './writes-on-way.ts'
+
+export interface ListenerOptions {
+  readonly store: RedisStore
+  readonly host: string
+  /** The host that also runs the programs of this server’s replicas. */
+  readonly programs: ProgramHost
+  /** Whether to answer for keys of other servers, by asking them. Default: clients are told where to go. */
+  readonly proxies?: boolean
+  readonly access?: Access
+  /** Default: 10,000. One user may take half of what others leave free. */
+  readonly connectionsMax?: number
+  /** Default: 1000 connections that have not logged in, and 10 s for each. */
+  readonly strangers?: StrangersOptions
+  /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
+  readonly unreadBytesMax?: number
+  /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
+  readonly heldRepliesBytesMax?: number
+  /** Memory for what clients with client-side caching have read. Default: 256 MiB. */
+  readonly trackedBytesMax?: number
+  /** Version of Catenary. */
+  readonly version: string
+  readonly onProtocolError: (remote: string, reason: string) => void
+  /** Called with a violated invariant or an error of the store. The server must not go on. */
+  readonly onBug: (error: unknown) => void
+}
+
+/** The listener without its sockets, which node-listener.ts or the simulator gives to `accept`. */
+export class Listener implements ConnectionListener {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  /** The port that clients use. Whoever listens sets it. */
+  port = 0
+  readonly store: RedisStore
+  readonly topology: Topology
+  readonly access: Access
+  readonly statistics = new Statistics()
+  readonly writesOnWay = new WritesOnWay()
+  readonly version: string
+  readonly proxies: boolean
+  readonly commands = COMMANDS
+  readonly reply = new ReplyWriter()
+  inputBytes = 0
+  readonly onProtocolError: (remote: string, reason: string) => void
+  readonly onBug: (error: unknown) => void
+  /** There are no users, so every request is allowed without a check. */
+  readonly #isOpen: boolean
+  readonly #cursors = new WeakMap<Principal, Cursors>()
+  readonly channels: Channels
+  readonly changes: ChangeFollower
+  readonly events: KeyspaceEvents
+  readonly tracking: Tracking
+  readonly unread: HeldBytes
+  readonly strangers: Strangers
+  readonly heldReplies: HeldReplies
+  readonly #places: UserShares
+  /** The user whose share each connection counts for, once it has logged in. */
+  readonly #owners = new Map<Connection, string>()
+  readonly #options: ListenerOptions
+  readonly #connections = new Map<number, Connection>()
+  #nextId = 1
+  /** Whether this server has known, at any time, which server serves each slot. */
+  #knowsCluster = false
+
+  constructor(options: ListenerOptions) {
+    this.#options = options
+    this.host = options.programs
+    this.ports = options.programs.ports
+    this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
+    this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
+    this.#places = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
+    const { strangersMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
+    this.strangers = new Strangers(options.strangers ?? { countMax, timeoutMs }, this.ports.timers)
+    this.store = options.store
+    this.topology = new Topology(options.store)
+    this.access = options.access ?? OPEN_ACCESS
+    this.channels = new Channels((payload) => options.store.tellOthers(payload), options.store.scheduler)
+    this.proxies = options.proxies ?? false
+    this.changes = new ChangeFollower(this)
+    this.events = new KeyspaceEvents(this)
+    this.tracking = new Tracking({
+      listener: this,
+      find: (id) => this.#connections.get(id) ?? null,
+      bytesMax: options.trackedBytesMax ?? LIMITS.trackedBytesMax,
+    })
+    this.changes.listeners.push(this.events, this.tracking)
+    options.store.onTold = (payload) => this.channels.onTold(payload)
+    this.#isOpen = this.access === OPEN_ACCESS
+    this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
+    this.version = options.version
+    this.onProtocolError = options.onProtocolError
+    this.onBug = options.onBug
+  }
+
+  get settings(): Settings {
+    const { port, proxies } = this
+    return settingsOf({ host: this.#options.host, port, proxies, events: this.events.classes })
+  }
+
+  get sessions(): Iterable<Connection> {
+    return this.#connections.values()
+  }
+
+  get sessionCount(): number {
+    return this.#connections.size
+  }
+
+  cursorsOf(principal: Principal): Cursors {
+    const cursors = this.#cursors.get(principal) ?? new Cursors(principal.name, this.ports.rng)
+    this.#cursors.set(principal, cursors)
+    return cursors
+  }
+
+  wallMs(): number {
+    return this.ports.wallMs()
+  }
+
+  /**
+   * Serves a new connection; `follows`: it has come to the second port.
+   *
+   * Refuses clients while a server that has just started knows no chains yet. Clients would take that for the
+   * whole cluster, and some never ask again. This way they ask another server.
+   */
+  accept(socket: ClientSocket, follows: boolean): void {
+    this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
+    if (!this.#knowsCluster) return void socket.destroy()
+    const connection = new Connection(this, socket, { id: this.#nextId++, follows })
+    this.#connections.set(connection.id, connection)
+  }
+
+  /** Counts a connection for this user, or for nobody. @returns false if the user has too many. */
+  takePlace(connection: Connection, principal: Principal | null): boolean {
+    const before = this.#owners.get(connection)
+    const owner = principal === null ? undefined : ownerOf(principal)
+    if (owner === before) return true
+    if (owner !== undefined && !this.#places.take(owner)) return false
+    if (before !== undefined) this.#places.leave(before)
+    if (owner === undefined) this.#owners.delete(connection)
+    else this.#owners.set(connection, owner)
+    return true
+  }
+
+  onClosed(connection: Connection): void {
+    this.takePlace(connection, null)
+    this.unread.forget(connection)
+    this.channels.forget(connection)
+    this.tracking.end(connection)
+    this.#connections.delete(connection.id)
+  }
+
+  /** @throws {ReplyError} the client has to log in first, or may not do this. */
+  admit(connection: Connection, command: Command, args: Args): void {
+    const { principal } = connection
+    if (principal !== null && this.#isOpen) return
+    if (principal === null) {
+      if (command.flags.includes('no_auth')) return
+      throw new ReplyError('NOAUTH Authentication required.')
+    }
+    const refusal = refusalOf(principal, command, args)
+    if (refusal !== null) throw new ReplyError(refusal.text)
+  }
+
+  /** Closes the connections of a user who is gone, or who lost the right to a channel of that connection. */
+  #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.principal !== principal) continue
+      if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()
+      else this.tracking.onRightsChanged(connection)
+    }
+  }
+
+  /**
+   * Finds the chain of these keys.
+   *
+   * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
+   */
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+    const { topology } = this
+    const route = topology.routeOf(keys, !this.proxies)
+    if (route.isHead || this.proxies) return route
+    // A server that leads another chain is a master to its clients, who therefore never say READONLY to it.
+    const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
+    if (mayRead) return route
+    this.statistics.redirections++
+    throw new ReplyError(topology.redirection(keys[0] as Key))
+  }
+
+  refuse(reply: ReplyWriter, text: string): void {
+    this.statistics.countError(text)
+    reply.error(text)
+  }
+
+  answer(reply: ReplyWriter, write: () => void): void {
+    const begun = reply.length
+    try {
+      write()
+    } catch (error) {
+      if (error instanceof ReplyTooLong) throw error
+      reply.rewind(begun)
+      this.refuse(reply, this.host.errorFor(error).message)
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const connection of [...this.#connections.values()]) connection.kill()
+    this.changes.close()
+    await this.store.close?.()
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * `GET /backup?chain=c0` streams everything that the chain holds at one seq, while the server goes on
+ * serving. The committed state of a serving member holds every write that was acknowledged before the
+ * request: an acknowledged entry is committed at every member above the tail. The member must have its lease,
+ * or ask the whole chain first.
+ */
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { newestGiven } from '../../chain/slot-owner.ts'
+import { slotOfStored } from '../../chain/slot-records.ts'
+import { asChainId, asKey, type ChainId, type Key } from '../../protocol/ids.ts'
+import { rangesHave, sumOver } from '../../protocol/slots.ts'
+import type { Route } from '../../runtime/http/listener.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { DataServer } from '../data-server.ts'
+import { keepWaiting, sizesOf } from '../slot-usage.ts'
+import type { StoreSnapshot } from '../storage/durable-store.ts'
+import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.ts'
+
+/** Backups at a time. During each, the store's file keeps the space that is freed. */
+const BACKUPS_MAX = 2
+/** A client that reads nothing for so long is cut off. */
+const STALLED_MS = 30_000
+/** Time for a question to travel the chain. */
+const CATCH_UP_MS = 3000
+const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
+
+export function backupRoute(options: {
+  readonly server: DataServer
+  readonly clusterId: string
+  readonly logger: Logger
+}): Route {
+  const { server, logger } = options
+  let running = 0
+  return async (request, response, query) => {
+    const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
+    if (request.method !== 'GET') return refuse(405, 'only GET')
+    const name = query.get('chain') ?? ''
+    if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
+    const unsure = await catchUp(server, asChainId(name))
+    if (unsure !== null) return refuse(503, unsure)
+    const found = tryBegin(server, options.clusterId, name)
+    if (typeof found === 'string') return refuse(503, found)
+    const { head, snapshot, holdsForeign } = found
+    const begunMs = performance.now()
+    running++
+    try {
+      const keys = holdsForeign
+        ? sumOver(head.slots, (await sizesOf(snapshot, keepWaiting(response))).keys)
+        : head.keys
+      response.writeHead(200, { 'content-type': 'application/octet-stream' })
+      const items = await stream(response, { ...head, keys }, snapshot)
+      const ms = Math.round(performance.now() - begunMs)
+      logger.info({ event: 'backup', ...head, items, ms }, `${name} was copied at seq ${head.seq}`)
+    } catch (error) {
+      logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was broken off`)
+      response.destroy()
+    } finally {
+      running--
+      snapshot.close()
+    }
+  }
+}
+
+/**
+ * Makes sure that this member has every acknowledged write. Without a lease, as after the loss of the
+ * coordinators, the chain may have gone on without it. A strong read travels the chain, and when it is
+ * answered, all that it saw committed is committed here.
+ * @returns null, or a sentence that says why this server cannot be sure.
+ */
+async function catchUp(server: DataServer, chain: ChainId): Promise<string | null> {
+  if (server.status().leaseMs > 0 || server.hosted(chain) === null) return null
+  const answered = new Promise<string | null>((resolve) => {
+    server.tellTime()
+    const command = { type: 'scan', prefix: asKey(''), after: null, limit: 1 } as const
+    server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
+  })
+  const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
+  const problem = await Promise.race([answered, late])
+  return problem === null
+    ? null
+    : `${server.id} has no lease, and cannot ask the other members of ${chain}: ${problem}`
+}
+
+/** Like `begin`, but also refuses if the server is stopping and has closed its stores. */
+function tryBegin(...of: Parameters<typeof begin>): ReturnType<typeof begin> {
+  try {
+    return begin(...of)
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** @returns a snapshot, or a sentence that says why there is none. */
+function begin(
+  server: DataServer,
+  clusterId: string,
+  name: string,
+): { head: Required<ChainHead>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
+  const hosted = server.hosted(asChainId(name))
+  if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
+  const { serving, leaving, receivingSnapshot, holdsForeign } = hosted.status
+  if (!serving || leaving || receivingSnapshot)
+    return `${server.id} does not serve ${name}; ask another member`
+  // The other chain may have the slots already, and may have acknowledged writes in them.
+  const replica = server.replica(hosted.chain)
+  if (replica !== null && newestGiven(replica) !== null) return `${name} is handing slots over; try again`
+  const snapshot = hosted.store.openSnapshot()
+  if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
+  const { epoch, seq } = snapshot.applied
+  const slots = hosted.config?.slots ?? []
+  return {
+    head: { chain: name, clusterId, server: server.id, epoch, seq, keys: snapshot.keyCount, slots },
+    snapshot,
+    holdsForeign,
+  }
+}
+
+/**
+ * Sends one block in each iteration, and then pauses for as long as the block took, so that a backup uses at most
+ * half of one core.
+ */
+async function stream(
+  response: ServerResponse,
+  head: Required<ChainHead>,
+  snapshot: StoreSnapshot,
+): Promise<number> {
+  const gone = new AbortController()
+  response.once('close', () => gone.abort(new Error('the reader has gone')))
+  response.write(encodeJson('chain', head))
+  let items = 0
+  for (let after: Key | null = null; ; ) {
+    const begunMs = performance.now()
+    const found = snapshot.page(after, ITEMS_BYTES)
+    const last = found.at(-1)
+    if (last === undefined) break
+    after = last.key
+    // A chain's records of its moves mean nothing in another cluster. Keys of other chains
+    // are copies for a move, or are left over from one.
+    const page = found.filter(({ key }) => rangesHave(head.slots, slotOfStored(key) ?? -1))
+    items += page.length
+    const block = encodeItems(page)
+    const tookMs = performance.now() - begunMs
+    if (!response.write(block)) {
+      const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(STALLED_MS)])
+      await once(response, 'drain', { signal })
+    }
+    await sleep(tookMs)
+    gone.signal.throwIfAborted()
+  }
+  response.end(encodeJson('chain-end', { chain: head.chain, items }))
+  return items
+}

@@ -1,0 +1,35 @@
+import { afterEach, expect, test } from 'vitest'
+import { startSoloTarget } from '../support/solo-target.ts'
+import { fuzz } from './fuzz.ts'
+import type { Target } from './target.ts'
+
+// `npm run fuzz:native`, `fuzz:redis` and `fuzz:zookeeper` are the long forms, against processes.
+
+let target: Target | null = null
+afterEach(() => target?.close())
+
+test('hostile connections harm neither the native port, the peer port, the http listener nor another client', async () => {
+  target = await startSoloTarget({ secret: null })
+  const native = await fuzz(target, { seed: 7, listeners: 'native', mutated: 1500 })
+  expect(native.refused).toBeGreaterThan(100)
+  expect(native.explained).toBe(native.refused)
+  expect(native.witnessCalls).toBeGreaterThan(5)
+  const http = await fuzz(target, { seed: 7, listeners: 'http', mutated: 150 })
+  expect(http.refused).toBeGreaterThan(50)
+}, 60_000)
+
+test('hostile connections harm neither the Redis listener, the ZooKeeper listener nor another client', async () => {
+  target = await startSoloTarget({ secret: null })
+  for (const listeners of ['redis', 'zookeeper'] as const) {
+    const { refused, witnessCalls } = await fuzz(target, { seed: 7, listeners, mutated: 5000 })
+    expect(refused).toBeGreaterThan(50)
+    expect(witnessCalls).toBeGreaterThan(5)
+  }
+}, 60_000)
+
+test('where a proof is asked for, nobody without one gets a payload through', async () => {
+  target = await startSoloTarget({ secret: 'a secret of thirty-two characters' })
+  const { refused, explained } = await fuzz(target, { seed: 8, listeners: 'native', mutated: 300 })
+  expect(refused).toBeGreaterThan(100)
+  expect(explained).toBe(refused)
+}, 60_000)

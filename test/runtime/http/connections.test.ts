@@ -1,0 +1,61 @@
+import { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
+import { expect, test } from 'vitest'
+import { HttpConnections } from '../../../runtime/http/connections.ts'
+
+class FakeSocket extends EventEmitter {
+  destroyed = false
+  readonly remoteAddress: string
+  readonly remotePort: number
+
+  constructor(remotePort: number, remoteAddress = '10.0.0.1') {
+    super()
+    this.remotePort = remotePort
+    this.remoteAddress = remoteAddress
+  }
+
+  destroy(): void {
+    this.destroyed = true
+  }
+}
+
+/** A listener for eight connections, of which one network may have four. */
+function listener() {
+  const connections = new HttpConnections(8)
+  const open = (port: number, address?: string) => {
+    const socket = new FakeSocket(port, address)
+    connections.opened(socket as unknown as Socket)
+    return socket
+  }
+  const ask = (socket: FakeSocket) => connections.asked(socket as unknown as Socket)
+  return { open, ask }
+}
+
+test('of many connections that say nothing one makes room, before somebody who comes back to ask', () => {
+  const { open, ask } = listener()
+  const monitor = open(1)
+  ask(monitor).answered()
+  const mute = Array.from({ length: 20 }, (_, n) => open(n + 2))
+  expect(monitor.destroyed).toBe(false)
+  expect(mute.filter(({ destroyed }) => !destroyed)).toEqual(mute.slice(-3))
+})
+
+test('who has asked and stays makes room for who has just come', () => {
+  const { open, ask } = listener()
+  const idle = [1, 2, 3, 4].map((port) => open(port))
+  for (const socket of idle) ask(socket).answered()
+  const [newcomer, other] = [open(5), open(6)]
+  expect(idle.map(({ destroyed }) => destroyed)).toEqual([true, true, false, false])
+  expect([newcomer.destroyed, other.destroyed]).toEqual([false, false])
+})
+
+test('who waits for an answer stays; another network has places of its own', () => {
+  const { open, ask } = listener()
+  const waiting = [1, 2, 3, 4].map((port) => open(port))
+  const asked = waiting.map(ask)
+  expect(open(5).destroyed).toBe(true)
+  expect(open(6, '10.0.0.2').destroyed).toBe(false)
+  asked[1]?.answered()
+  expect(open(7).destroyed).toBe(false)
+  expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
+})

@@ -1,0 +1,109 @@
+/** The order of what a data server does at the end of an iteration: durability rests on it. */
+import { expect, test } from 'vitest'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
+import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
+import { DataServer } from '../../server/data-server.ts'
+import { portsWithoutDisk } from '../support/solo-server.ts'
+
+const [n1, n2] = [asServerId('n1'), asServerId('n2')]
+const c0 = asChainId('c0')
+const member = (server: typeof n1) =>
+  ({ server, incarnation: asIncarnation(1), serving: true, leaving: false }) as const
+const unexpected = (error: unknown) => {
+  throw error
+}
+
+/** What the head of two does in the turn in which it links, is given a write, and sends it on. */
+async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
+  const did: string[] = []
+  const ends: (() => void)[] = []
+  const ports = portsWithoutDisk(unexpected)
+  const server = new DataServer(
+    {
+      id: n1,
+      incarnation: asIncarnation(1),
+      clusterId: 'c',
+      fsync,
+      onReport: () => {},
+      onStorageFailed: unexpected,
+    },
+    {
+      ...ports,
+      atIterationEnd: (end) => ends.push(end),
+      memory: {
+        options: null,
+        configurations: [],
+        learn: ({ epoch }) => did.push(`remember epoch ${epoch}`),
+        delegated: false,
+        learnDelegated: () => {},
+      },
+      openWal: (events) => {
+        const { wal, ...rest } = ports.openWal(events)
+        const write = () => {
+          did.push('write the log')
+          wal.write()
+        }
+        return { wal: { ...wal, write }, ...rest }
+      },
+    },
+  )
+  server.listen(
+    {
+      toServer: (to, items) => did.push(...items.map(({ message }) => `${message.type} to ${to}`)),
+      toClient: () => true,
+      flush: () => did.push('send'),
+      setAddress: () => {},
+      close: () => Promise.resolve(),
+    },
+    null,
+  )
+  server.renewLease(Number.MAX_SAFE_INTEGER)
+  server.learnServer({
+    ...{
+      server: n2,
+      incarnation: asIncarnation(1),
+      host: 'n2',
+      port: 1,
+      httpPort: 1,
+      zone: '',
+      dataId: 'n2',
+    },
+    ...{ holds: {}, draining: false },
+  })
+  await server.learnConfig({
+    ...{
+      chain: c0,
+      epoch: asEpoch(3),
+      members: [member(n1), member(n2)],
+      joining: null,
+      slots: [[0, 16383]],
+    },
+  })
+  const none = { epoch: asEpoch(0), seq: NO_SEQ }
+  const message: ChainMessage = {
+    ...{ type: 'link-request', epoch: asEpoch(3), incarnation: asIncarnation(1), attempt: 1 },
+    ...{ last: none, commit: none, transfer: 0 },
+  }
+  server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
+  const key = asKey('k')
+  server.local.write(c0, { type: 'increment', key, by: 1 }, () => did.push('answer'))
+  for (const end of ends.splice(0)) end()
+  const turn = [...did]
+  await server.stop()
+  return turn
+}
+
+test('the successor hears of entries before the fdatasync for them begins', async () => {
+  expect(await turnOf('sync')).toEqual([
+    'remember epoch 3',
+    'link-accept to n2',
+    'append to n2',
+    'send',
+    'write the log',
+  ])
+})
+
+test('without fdatasync the log is written before anything leaves that says so', async () => {
+  expect((await turnOf('never'))[0]).toBe('write the log')
+})

@@ -1,0 +1,47 @@
+import { MemoryStore } from '../../chain/memory-store.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import { ForgetfulStore, type StoreWrite } from '../../sim/server/forgetful-store.ts'
+
+/** A store that writes a batch at each end of an iteration, and remembers each state at that moment. */
+export class IterationStore extends ForgetfulStore {
+  #writes: StoreWrite[] = []
+  /** Length of `#writes` at the end of each iteration. */
+  #states: number[] = [0]
+
+  protected override wrote(write: StoreWrite): void {
+    this.#writes.push(write)
+    super.wrote(write)
+  }
+
+  endIteration(): void {
+    if (this.#writes.length === this.#states.at(-1)) return
+    this.seal()
+    this.#states.push(this.#writes.length)
+  }
+
+  get stateCount(): number {
+    return this.#states.length
+  }
+
+  /** A store as this one was after some turn. */
+  copyOf(state: number): MemoryStore {
+    const copy = new MemoryStore()
+    for (const write of this.#writes.slice(0, this.#states[state])) write(copy)
+    return copy
+  }
+
+  /** Everything written so far survives any crash from now on. */
+  flush(): void {
+    this.endIteration()
+    this.flushSealed()
+  }
+
+  /** Forgets a random part of the turns that were not flushed. */
+  crash(rng: Rng): void {
+    const turns = this.sealed.length
+    const kept = rng.chance(0.3) ? turns : rng.below(turns + 1)
+    this.#states.length -= turns - kept
+    this.#writes.length = this.#states.at(-1) ?? 0
+    this.forget(kept)
+  }
+}
