@@ -62,8 +62,16 @@ const isNotBefore = (position: Position, entry: Position): boolean =>
 
 /** The asker has everything, and asks only whether that is still so. */
 const lastPage = (replica: Replica, { epoch, question, after }: SlotsRequest, upTo: Position): SlotsPage => ({
-  ...{ type: 'slots-page', epoch: replica.config?.epoch ?? upTo.epoch, askedIn: epoch, question, items: [] },
-  ...{ upTo, after, hasAll: true, isLast: true, version: versionGiven(replica) },
+  type: 'slots-page',
+  epoch: replica.config?.epoch ?? upTo.epoch,
+  askedIn: epoch,
+  question,
+  items: [],
+  upTo,
+  after,
+  hasAll: true,
+  isLast: true,
+  version: versionGiven(replica),
 })
 
 /** Answers the question that waited for a configuration, or until the slots were given up for good. */

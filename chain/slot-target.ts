@@ -59,7 +59,9 @@ export function askForSlots(replica: Replica, out: Outbox): void {
     chain: replica.chain,
     question: id,
     move: move.number,
-    ...{ upTo, after, hasAll },
+    upTo,
+    after,
+    hasAll,
   })
 }
 
@@ -85,8 +87,13 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
   const copy: SlotCopy = {
-    ...{ move: move.number, from: move.from, slots: move.slots },
-    ...{ upTo: page.upTo, after: page.after, hasAll: page.hasAll, version: page.version },
+    move: move.number,
+    from: move.from,
+    slots: move.slots,
+    upTo: page.upTo,
+    after: page.after,
+    hasAll: page.hasAll,
+    version: page.version,
     keys: (state.copy?.keys ?? 0) + newKeys(replica, page),
     wholeIn,
   }

@@ -64,8 +64,11 @@ export function pumpSnapshot(replica: Replica, out: Outbox): void {
     snapshot.sent = sent
     snapshot.sentLast = isLast
     snapshot.unconfirmed.push({
-      ...{ page: message.page, before, bytes: chainMessageBytes(message) },
-      ...{ sentAt: replica.nowMs, requests: requestsOf(replica) },
+      page: message.page,
+      before,
+      bytes: chainMessageBytes(message),
+      sentAt: replica.nowMs,
+      requests: requestsOf(replica),
     })
     out.send(downstream.server, message)
   }

@@ -94,7 +94,10 @@ export const clientAddressesOf = ({ rows }: EnsembleConfig) =>
 /** @param stateOf - tells the state of a member by its client address. Default: no states are shown. */
 export function configText(config: EnsembleConfig, stateOf?: (client: string) => string): string {
   const rows = configJson(config).members.map(({ number, role, peer, client }) => [
-    ...[String(number), role === 'observer' ? 'learner, no vote' : 'votes', peer, client],
+    String(number),
+    role === 'observer' ? 'learner, no vote' : 'votes',
+    peer,
+    client,
     ...(stateOf ? [stateOf(client)] : []),
   ])
   return table(['member', 'role', 'peers', 'clients', ...(stateOf ? ['state'] : [])], rows)

@@ -7,7 +7,11 @@ import type { ClusterTree } from './cluster-tree.ts'
  * manager will do. It lacks what the manager hears from one moment to the next, such as reports.
  */
 export const managerView = ({ options, servers, chains, drains, orders }: ClusterTree): ManagerView => ({
-  ...{ nowMs: asMillis(0), electedAtMs: asMillis(0), options, orders, silent: new Set() },
+  nowMs: asMillis(0),
+  electedAtMs: asMillis(0),
+  options,
+  orders,
+  silent: new Set(),
   servers: new Map([...servers].map(([id, server]) => [asServerId(id), server])),
   chains: new Map(
     chains.map(({ chain, config, dataVersion }): [ReturnType<typeof asChainId>, ChainView] => [

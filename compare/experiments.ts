@@ -91,8 +91,14 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
   return shapes.map(({ outstanding = options.outstanding, spanMs, ...shape }) => {
     const isLong = experiment === 'headline' && !quick && outstanding !== 1
     return {
-      ...{ experiments: [experiment], x: null, variants: 'first', loop: closed(outstanding) },
-      ...{ bucketMs: null, fault: null, quotaPercent: null, beside: null },
+      experiments: [experiment],
+      x: null,
+      variants: 'first',
+      loop: closed(outstanding),
+      bucketMs: null,
+      fault: null,
+      quotaPercent: null,
+      beside: null,
       warmingMsMax: seconds === null ? (quick ? 3000 : 20_000) : seconds * 1000,
       warmUpMs: 250,
       measureMs: seconds === null ? (spanMs ?? (isLong ? 1300 : 1000)) : seconds * 1000,
@@ -164,7 +170,10 @@ function scalingPoints(system: SystemShape, replicas: number, options: PlanOptio
     (readPercent): Shape => ({
       workload: mix(readPercent, { valueBytes }),
       outstanding: outstanding * replicas,
-      ...{ x: replicas, variants: 'attached', spanMs: 3000, quotaPercent: 5 },
+      x: replicas,
+      variants: 'attached',
+      spanMs: 3000,
+      quotaPercent: 5,
     }),
   )
   return pointsOf('read-scaling', shapes, options)

@@ -52,8 +52,10 @@ interface Bound {
 
 const share = (ratio: number) => ratio.toFixed(2)
 const atLeastTimes = (least: number): Bound => ({
-  ...{ measure: rateOf, text: rateText },
-  ...{ least, ratioText: timesText },
+  measure: rateOf,
+  text: rateText,
+  least,
+  ratioText: timesText,
 })
 const atLeastShare = (least: number): Bound => ({ ...atLeastTimes(least), ratioText: share })
 const nearlyAsFast: Bound = { measure: medianUsOf, text: latencyText, most: 1.3, ratioText: share }

@@ -21,7 +21,14 @@ const REPLICAS = 3
 /** Rounds of the measurements that the goals rest on: a median of five. */
 const ROUNDS_OF_GOALS = 5
 const GOAL_SYSTEMS = [
-  ...['bare-read', 'bare-relay', 'catenary-craq', 'etcd', 'zookeeper', 'jetstream', 'redis', 'redis-wait'],
+  'bare-read',
+  'bare-relay',
+  'catenary-craq',
+  'etcd',
+  'zookeeper',
+  'jetstream',
+  'redis',
+  'redis-wait',
 ]
 /** The goals speak of these systems' reads and writes in other groups of durability, and of their growth. */
 const GOAL_GROUPS = ['catenary-craq', 'bare-relay']

@@ -21,7 +21,11 @@ export class ProgressBar implements RunnerProgress {
     this.#rounds = plan.rounds
     const options = {
       format: '{bar} {percentage}%  {left} left  {where}  {doing}',
-      ...{ barsize: 24, hideCursor: true, clearOnComplete: true, linewrap: false, forceRedraw: true },
+      barsize: 24,
+      hideCursor: true,
+      clearOnComplete: true,
+      linewrap: false,
+      forceRedraw: true,
       // Ctrl-C is the runner's to handle: it stops what it has started.
       gracefulExit: false,
     }

@@ -30,8 +30,13 @@ export function textTable(
 }
 
 export const contestHead = ({ measure }: Contest): string[] => [
-  ...['', 'reads are', measure === 'rate' ? 'rate (min … max)' : 'median (min … max)'],
-  ...['server CPU / op', 'server memory', 'Catenary is', 'of bare'],
+  '',
+  'reads are',
+  measure === 'rate' ? 'rate (min … max)' : 'median (min … max)',
+  'server CPU / op',
+  'server memory',
+  'Catenary is',
+  'of bare',
 ]
 
 /** A row for each entry, best first, as the terminal and COMPARISON.md show it. */
@@ -60,7 +65,11 @@ export const GOAL_HEAD = ['', 'against', 'ours : other', 'ratio', 'goal', '']
 
 export const goalRows = (found: readonly Goal[], missed: string): string[][] =>
   found.map(({ what, against, numbers, measured, goal, met }) => [
-    ...[what, against, numbers, measured, goal],
+    what,
+    against,
+    numbers,
+    measured,
+    goal,
     met ? 'met' : missed,
   ])
 

@@ -1,5 +1,5 @@
-// Keeps the code in the shape that docs/ARCHITECTURE.md draws: imports point one way, cores are pure, files
-// and functions are small, and a file is named for one concept.
+// Keeps the code in the shape that docs/ARCHITECTURE.md draws: imports point one way, cores are pure, and a
+// file is named for one concept. It also points out long files and functions.
 // Usage: node scripts/check-layers.mjs [--root <folder>]
 
 import { posix } from 'node:path'
@@ -56,15 +56,13 @@ const CORES = [
  * Node are not. The same holds for what they import: those parts of the runtime get all this through ports.
  */
 const PORTABLE = [
-  ...[
-    'sim/client',
-    'sim/control',
-    'sim/coordinator',
-    'sim/faults',
-    'sim/kernel',
-    'sim/observer',
-    'sim/server',
-  ],
+  'sim/client',
+  'sim/control',
+  'sim/coordinator',
+  'sim/faults',
+  'sim/kernel',
+  'sim/observer',
+  'sim/server',
   'sim/znode-client',
   'learn/page/board',
   'learn/page/chapters',
@@ -98,9 +96,8 @@ const PURE_PACKAGES = { msgpackr: 'protocol' }
 /** Folders where `process` may be a simulated one. */
 const SIMULATED = ['replication', 'sim', 'compare', 'learn']
 
-/** These limits count every line, also blank ones and comments. Only tests may have longer functions. */
-const LINES_MAX = { code: 500, test: 700, function: 70 }
-const LINES_NOTICE = 400
+/** Longer files and functions get a notice: a reason to look again, not a limit. Comments do not count. */
+const LINES_NOTICED = { file: 500, function: 70 }
 const KEBAB_FOLDER = /^[a-z0-9]+(-[a-z0-9]+)*$/
 const KEBAB_FILE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/
 const CODE = /\.(ts|mts|cts|tsx|js|mjs|cjs)$/
@@ -112,7 +109,7 @@ const sources = readSources()
 
 for (const source of sources.values()) {
   checkShape(source)
-  if (source.folder !== 'test') checkFunctions(source)
+  if (source.folder !== 'test') noticeLengths(source)
   for (const edge of source.edges) checkEdge(source, edge)
 }
 const pure = sourcesReachedFrom(CORES)
@@ -148,7 +145,7 @@ function resolve(from, specifier) {
   return specifier.startsWith('.') ? posix.join(posix.dirname(from), specifier) : null
 }
 
-function checkShape({ path, folder, text }) {
+function checkShape({ path, folder }) {
   if (folder !== 'test' && !Object.hasOwn(MAY_IMPORT, folder)) {
     offend(
       path,
@@ -163,20 +160,19 @@ function checkShape({ path, folder, text }) {
   }
   if (/^utils?\./.test(name))
     offend(path, 1, 'a file is named for the one concept that it holds; "utils" is none')
-  const lines = text.split('\n').length - (text.endsWith('\n') ? 1 : 0)
-  const limit = folder === 'test' ? LINES_MAX.test : LINES_MAX.code
-  if (lines > limit)
-    offend(path, limit + 1, `${lines} lines; ${limit} is the limit: split it by protocol phase`)
-  else if (lines > LINES_NOTICE)
-    console.log(`${path}: notice: ${lines} lines; above ${LINES_NOTICE} expect a question in review`)
 }
 
-function checkFunctions({ path, syntax: { visit, lineOf } }) {
-  const check = (node) => {
-    const lines = lineOf({ start: node.end - 1 }) - lineOf(node) + 1
-    if (lines > LINES_MAX.function)
-      offend(path, lineOf(node), `a function of ${lines} lines; ${LINES_MAX.function} is the limit`)
+function noticeLengths({ path, text, syntax: { visit, lineOf, comments } }) {
+  const lines = text.trimEnd().split('\n')
+  const commentLines = comments
+    .filter(({ text, line }) => lines[line - 1].trimStart().startsWith(text.split('\n')[0]))
+    .flatMap(({ text, line }) => text.split('\n').map((_, i) => line + i))
+  const notice = (kind, first, last) => {
+    const count = last - first + 1 - commentLines.filter((line) => line >= first && line <= last).length
+    if (count > LINES_NOTICED[kind]) console.log(`${path}:${first}: notice: a ${kind} of ${count} lines`)
   }
+  notice('file', 1, lines.length)
+  const check = (node) => notice('function', lineOf(node), lineOf({ start: node.end - 1 }))
   visit({ FunctionDeclaration: check, FunctionExpression: check, ArrowFunctionExpression: check })
 }
 

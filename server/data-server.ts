@@ -137,20 +137,23 @@ export class DataServer {
     })
     this.incoming = new Incoming({
       clusterId: options.clusterId,
-      ...{ view: this.view, replicas: this.#replicas, clients: this.#listener, listeners: this.listeners },
-      ...{ fanOut: this.#fanOut, iteration: this.#iteration, logger: ports.logger },
+      view: this.view,
+      replicas: this.#replicas,
+      clients: this.#listener,
+      listeners: this.listeners,
+      fanOut: this.#fanOut,
+      iteration: this.#iteration,
+      logger: ports.logger,
       scheduler: this.scheduler,
       outgoing: this.#outgoing,
       onStranger: (server) => options.onStranger?.(server),
     })
     this.#parts = {
-      ...{
-        iteration: this.#iteration,
-        log: this.#log,
-        shares: this.#shares,
-        clients: this.#listener,
-        local: this.local,
-      },
+      iteration: this.#iteration,
+      log: this.#log,
+      shares: this.#shares,
+      clients: this.#listener,
+      local: this.local,
       scheduler: this.scheduler,
       tellChain: (chain, to, message) => this.#tellChain(chain, to, message),
       isSynced: () => this.durability.policy === 'sync',
@@ -238,13 +241,14 @@ export class DataServer {
 
   #openTurn(): Iteration {
     return new Iteration({
-      ...{ ports: this.#ports, replicas: this.#replicas, log: this.#log, durability: this.durability },
-      ...{
-        shares: this.#shares,
-        outgoing: this.#outgoing,
-        listener: this.#listener,
-        listenerTimes: this.listenerTimes,
-      },
+      ports: this.#ports,
+      replicas: this.#replicas,
+      log: this.#log,
+      durability: this.durability,
+      shares: this.#shares,
+      outgoing: this.#outgoing,
+      listener: this.#listener,
+      listenerTimes: this.listenerTimes,
       reconfigurations: this.#reconfigurations,
       scheduler: this.scheduler,
       remember: (config) => {

@@ -131,7 +131,9 @@ export class Membership {
     )
       return
     const change = changeSession(incarnation, {
-      ...{ server: this.#server, ownTree: this.#ownTree, timers: this.#ports.timers },
+      server: this.#server,
+      ownTree: this.#ownTree,
+      timers: this.#ports.timers,
       isCurrent: (one) => this.#isCurrent(one),
       registration: (next) => this.#registration(next),
       continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),

@@ -13,7 +13,7 @@ export function unreadyReason(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
   if (status.otherCluster !== null)
     return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
-  if (!status.admitted) return 'the coordinators have not admitted this incarnation yet'
+  if (!status.admitted) return 'this server is not registered at the coordinators yet'
   const wanted = (chain: ChainId) => (status.cluster === null ? 0 : membersWanted(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unread } of status.replicas) {
     if (unread !== null) return `${chain}: ${unread.text}`

@@ -26,7 +26,9 @@ export async function openServerHttp(options: {
   const unready = (status = server.status()) => unreadyReason(status)
   const http = await openHttpListener({
     ...listen,
-    ...{ logins: guard.logins, certificates: guard.certificates, tls },
+    logins: guard.logins,
+    certificates: guard.certificates,
+    tls,
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
     unready,

@@ -170,9 +170,14 @@ function registrationOf(
 ): MembershipOptions['registration'] {
   const { server, http, redis, dataId } = parts
   return {
-    ...{ server: asServerId(id), host, zone, dataId },
+    server: asServerId(id),
+    host,
+    zone,
+    dataId,
     port: server.address?.port ?? 0,
-    ...{ httpPort: http.port, redisPort: redis?.port ?? 0, redisReplicaPort: redis?.replicaPort ?? 0 },
+    httpPort: http.port,
+    redisPort: redis?.port ?? 0,
+    redisReplicaPort: redis?.replicaPort ?? 0,
     get bytes() {
       const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
       return Object.fromEntries(replicas.map(({ chain, store }) => [chain, store.storedBytes]))

@@ -221,13 +221,16 @@ export class SimCluster extends World {
       diskModel: this.diskModel,
       coordinators: this.coordinatorNames,
       sessionTimeoutMs: this.shape.followsTimeout ? null : sessionTimeoutMs,
-      ...{ durability, codec, multiplies },
+      durability,
+      codec,
+      multiplies,
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { makeHost: this.copies.makeHost, batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeReplica === undefined ? {} : { makeHost: makeReplica }),
       settings: {
-        ...{ replication, fanOutBytes },
+        replication,
+        fanOutBytes,
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
         limits: {

@@ -43,7 +43,10 @@ export function dialSocket({ host, port }: Address, tls: TlsSource | null): Sock
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = contextOf(options)
   const socket = tlsConnect({
-    ...{ host, port, secureContext, checkServerIdentity: identityCheck(options) },
+    host,
+    port,
+    secureContext,
+    checkServerIdentity: identityCheck(options),
     ...(servername !== undefined && { servername }),
   })
   return socket.setNoDelay(true)

@@ -27,7 +27,9 @@ export function httpGet(
   if (tls === null) return get(options, onResponse)
   const { servername } = tls
   const secured = {
-    ...{ ...options, secureContext: contextOf(tls), checkServerIdentity: identityCheck(tls) },
+    ...options,
+    secureContext: contextOf(tls),
+    checkServerIdentity: identityCheck(tls),
     ...(servername !== undefined && { servername }),
   }
   return getOverTls(secured, onResponse)

@@ -106,7 +106,9 @@ class NatsTransport implements Transport {
       onProtocolError: (reason) => this.#onProtocolError(reason),
     })
     this.#groups = new NatsGroups({
-      ...{ connection, self: options.self, cluster: options.cluster },
+      connection,
+      self: options.self,
+      cluster: options.cluster,
       frameBytesMax: this.#limits.frameBytesMax,
       onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
       onProtocolError: (reason) => this.#onProtocolError(reason),

@@ -56,7 +56,12 @@ const serversOrErrors = (args: StatusArguments): Promise<readonly ServerStatus[]
 
 function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
-    ...{ process: `coordinator ${client}`, state, version, freeMiB, memoryMiB: null, sessionMs: null },
+    process: `coordinator ${client}`,
+    state,
+    version,
+    freeMiB,
+    memoryMiB: null,
+    sessionMs: null,
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
   const ofServers = servers.map((asked) => {
@@ -64,7 +69,9 @@ function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
     const { version = null, leaseMs, disk, residentBytes } = reportOf(asked)
     const lease = leaseMs === undefined ? 'does not answer' : leaseMs > 0 ? 'has a lease' : 'has no lease'
     return {
-      ...{ process: server, state: lease, version },
+      process: server,
+      state: lease,
+      version,
       freeMiB: disk ? Math.round(disk.freeBytes / MIB) : null,
       memoryMiB: residentBytes === undefined ? null : Math.round(residentBytes / MIB),
       sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
@@ -78,7 +85,12 @@ const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'ms sessi
 
 const cellsOf = (findings: Findings) =>
   rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
-    ...[process, state, version ?? '', freeMiB ?? '', memoryMiB ?? '', sessionMs ?? ''],
+    process,
+    state,
+    version ?? '',
+    freeMiB ?? '',
+    memoryMiB ?? '',
+    sessionMs ?? '',
     certificateDays === null ? '' : `${certificateDays} days`,
   ])
 

@@ -18,11 +18,9 @@ export async function openDemoPage(cluster: LocalCluster, busy: () => string | n
     watch: { addresses: [...names.keys()], names },
     health: () =>
       healthPage({
-        ...{
-          cluster: clusterOption.cluster.default,
-          transport: cluster.options.transport ?? 'tcp',
-          timeout: '3s',
-        },
+        cluster: clusterOption.cluster.default,
+        transport: cluster.options.transport ?? 'tcp',
+        timeout: '3s',
         servers: cluster.clientServers.join(','),
         coordinator: cluster.coordinatorAddresses.join(','),
       }),

@@ -18,7 +18,10 @@ export function faultTable(reports: readonly FaultReport[]): string {
     'full strength after',
   ]
   const rows = reports.map(({ what, mix, cost, wholeAfterMs }) => [
-    ...[what, mix, `${cost.reads} / ${cost.writes}`, cost.errors],
+    what,
+    mix,
+    `${cost.reads} / ${cost.writes}`,
+    cost.errors,
     ...[cost.readStallMs, cost.writeStallMs, wholeAfterMs].map(msText),
   ])
   return `${table(head, rows, (column) => column > 1)}\n  stalled: the longest time in which not one read (write) of any client was answered`

@@ -104,7 +104,15 @@ const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name
 
 /** The fields of `get --json` and `scan --json` are allowed as well. */
 const NAMES = new Set([
-  ...['key', 'keyBase64', 'value', 'valueBase64', 'expiresAt', 'version', 'committed', 'type', 'more'],
+  'key',
+  'keyBase64',
+  'value',
+  'valueBase64',
+  'expiresAt',
+  'version',
+  'committed',
+  'type',
+  'more',
   ...MEMBER_NAMES,
 ])
 

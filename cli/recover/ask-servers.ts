@@ -70,7 +70,9 @@ function open(args: StoreArguments, asked: ReadonlyMap<string, Pending>): Promis
   const { user, password } = credentialsFor(args)
   const tls = tlsOf(args)
   return openClientTransport({
-    ...{ transport, cluster, self: `client-${randomBytes(8).toString('hex')}` },
+    transport,
+    cluster,
+    self: `client-${randomBytes(8).toString('hex')}`,
     ...(user !== undefined && password !== undefined && { credentials: { user, password } }),
     ...(tls && transport === 'tcp' && { tls }),
     events: {

@@ -56,7 +56,11 @@ function report({ figures, checked, problems, out }: TortureResult, { command }:
 function faultTable(figures: TortureResult['figures']): string {
   const head = ['fault', 'count', 'ok', 'failed', 'indefinite', 'reads stalled', 'writes stalled']
   const rows = figures.map(({ kind, count, ok, failed, indefinite, readStallMs, writeStallMs }) => [
-    ...[kind, count, ok, failed, indefinite],
+    kind,
+    count,
+    ok,
+    failed,
+    indefinite,
     ...[readStallMs, writeStallMs].map(msText),
   ])
   return `${table(head, rows, (column) => column > 0)}

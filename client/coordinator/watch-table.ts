@@ -166,6 +166,9 @@ export class WatchTable {
 }
 
 const emptyPortion = (): WatchPortion => ({
-  ...{ data: [], exist: [], child: [] },
-  ...{ persistent: [], persistentRecursive: [] },
+  data: [],
+  exist: [],
+  child: [],
+  persistent: [],
+  persistentRecursive: [],
 })

@@ -110,8 +110,12 @@ const ownRows = (client: string, { warm, cold }: ChainGrowth) => [
 ]
 
 const reshardingRow = (name: string, one: Resharding) => [
-  ...[name, countText(one.keysMoved), ms(one.meanwhile.seconds * 1000), countText(speedOf(one))],
-  ...[ms(slowestOf(one.meanwhile)), ms(slowestOf(one.before))],
+  name,
+  countText(one.keysMoved),
+  ms(one.meanwhile.seconds * 1000),
+  countText(speedOf(one)),
+  ms(slowestOf(one.meanwhile)),
+  ms(slowestOf(one.before)),
   ...periodsOf(one).map(({ writes }) => rateText(writes.perSecond)),
   String(errorsIn(periodsOf(one))),
 ]

@@ -34,26 +34,37 @@ export const redisCluster = (delayMs: number): System =>
     async command({ directory, ports }) {
       // Servers dial each other at the first of these addresses, clients at the second.
       const announce = [
-        ...['--cluster-announce-ip', SLOW_HOST, '--cluster-announce-hostname', HOST],
-        ...['--cluster-preferred-endpoint-type', 'hostname'],
+        '--cluster-announce-ip',
+        SLOW_HOST,
+        '--cluster-announce-hostname',
+        HOST,
+        '--cluster-preferred-endpoint-type',
+        'hostname',
       ]
       // They last as long as this process: another run has other ports.
       if (delayMs > 0) await openSlowLinks({ from: SLOW_HOST, to: HOST, ports, delayMs })
       return [
-        ...['redis-server', '--port', String(ports[0]), '--cluster-port', String(ports[1])],
-        ...['--bind', HOST, '--dir', directory, ...(delayMs > 0 ? announce : [])],
-        ...[
-          '--cluster-enabled',
-          'yes',
-          '--cluster-node-timeout',
-          '2000',
-          '--save',
-          '',
-          '--appendonly',
-          'yes',
-        ],
+        'redis-server',
+        '--port',
+        String(ports[0]),
+        '--cluster-port',
+        String(ports[1]),
+        '--bind',
+        HOST,
+        '--dir',
+        directory,
+        ...(delayMs > 0 ? announce : []),
+        '--cluster-enabled',
+        'yes',
+        '--cluster-node-timeout',
+        '2000',
+        '--save',
+        '',
+        '--appendonly',
+        'yes',
         // A replica that comes back is to have everything again before the next kill.
-        ...['--repl-diskless-sync-delay', '0'],
+        '--repl-diskless-sync-delay',
+        '0',
       ]
     },
     async isReady({ ports: [port = 0] }) {

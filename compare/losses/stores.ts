@@ -32,6 +32,8 @@ export const storesOf = (delayMs: number): readonly Store[] => [
 ]
 
 const storeOf = (system: System, libraries: readonly Library[]): Store => ({
-  ...{ title: system.title, system, libraries },
+  title: system.title,
+  system,
+  libraries,
   durability: 'durable',
 })

@@ -229,7 +229,8 @@ function scalingFigures(results: Results): string {
   const isHalf = true
   const first = lineFigure({
     title: 'Reads, every replica with the same small share of a core',
-    ...{ chart: scaling, remark: growthText(scaling) },
+    chart: scaling,
+    remark: growthText(scaling),
   })
   return `${first}${cards([
     lineFigure({ title: 'Reads by chain length, no limit of CPU', chart: reads, isHalf }),

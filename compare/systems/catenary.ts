@@ -104,7 +104,10 @@ export function catenarySystem(name: FlavourName): System {
   const [id, kind] = [`catenary-${name}`, 'catenary' as const]
   const { title, ways, onlyIfNamed = false, protocol = 'craq', env = {} } = flavour
   return {
-    ...{ id, title, kind, onlyIfNamed },
+    id,
+    title,
+    kind,
+    onlyIfNamed,
     effort: { ways: ways.length, startMs: 3500 },
     ...(name === 'redis' ? { lacks: ['scan'] } : {}),
     supports: ({ replicas }) => [1, 3, 5, 7].includes(replicas),
@@ -116,13 +119,26 @@ export function catenarySystem(name: FlavourName): System {
       const durability = DURABILITY[options.durability]
       try {
         const cluster = await startLocalCluster({
-          ...{ directory, entry: builtFile(ENTRY), servers: replicas, chains, replication: replicas },
-          ...{ protocol, durability: durability.store, transport, env, logLevel: 'warn', ownZones: true },
+          directory,
+          entry: builtFile(ENTRY),
+          servers: replicas,
+          chains,
+          replication: replicas,
+          protocol,
+          durability: durability.store,
+          transport,
+          env,
+          logLevel: 'warn',
+          ownZones: true,
           ...(name === 'redis' ? { redis: 'cluster' } : {}),
         })
         const flags = [
-          ...[flavour.says, `--replication ${protocol}`, `--durability ${durability.store}`],
-          ...[`--replicas ${replicas}`, `--chains ${chains}`, `${cluster.coordinators.length} coordinators`],
+          flavour.says,
+          `--replication ${protocol}`,
+          `--durability ${durability.store}`,
+          `--replicas ${replicas}`,
+          `--chains ${chains}`,
+          `${cluster.coordinators.length} coordinators`,
         ]
         const client =
           name === 'redis'

@@ -28,7 +28,9 @@ export const coordinators: System = {
     }
     return {
       record: {
-        ...{ id: coordinators.id, title: coordinators.title, kind: coordinators.kind },
+        id: coordinators.id,
+        title: coordinators.title,
+        kind: coordinators.kind,
         version: packageVersion(),
         replicas,
         durability: 'fdatasync of the log of a majority before a write is acknowledged',

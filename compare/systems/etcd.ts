@@ -22,7 +22,9 @@ const peerUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[1]}`
 
 const settings = ({ durability }: SystemOptions): string[] => [
   `--quota-backend-bytes=${QUOTA_BYTES}`,
-  ...['--logger=zap', '--log-outputs=stderr', '--log-level=error'],
+  '--logger=zap',
+  '--log-outputs=stderr',
+  '--log-level=error',
   ...(durability === 'memory' ? ['--unsafe-no-fsync'] : []),
 ]
 

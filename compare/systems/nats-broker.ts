@@ -14,7 +14,9 @@ export const missingBroker = (): string | null =>
 /** Starts a NATS server that keeps nothing and only passes messages on. */
 export async function startBroker(directory: string): Promise<Broker> {
   const broker = {
-    ...{ id: 'broker', portsEach: 1, readyMs: 10_000 },
+    id: 'broker',
+    portsEach: 1,
+    readyMs: 10_000,
     command: ({ ports: [port] }: PeerMember) => ['nats-server', '-a', '127.0.0.1', '-p', String(port)],
     isReady: async ({ ports: [port = 0] }: PeerMember) =>
       (await ask(port, '', () => true)).startsWith('INFO'),

@@ -48,7 +48,8 @@ export function peerSystem(peer: Peer): System {
     return {
       record: { id, title, kind, replicas: members.length, ...peer.describe(options) },
       variants: peer.variants(endpoints, options).map(({ target, ...variant }) => ({
-        ...{ ...variant, target },
+        ...variant,
+        target,
         ...('endpoints' in target && { attached: endpoints.map((one) => ({ ...target, endpoints: [one] })) }),
       })),
       processes: () =>

@@ -280,8 +280,13 @@ export class ManagerLoop implements Manager {
     const mirror = new TreeMirror(client, onChange)
     const candidacy = new Candidacy({ client, name: this.#options.name, onChange, onBug: this.#ports.onBug })
     return {
-      ...{ candidacy, mirror, cluster: null, isClusterStale: true },
-      ...{ isTreeClosed: false, notes: null, office: null },
+      candidacy,
+      mirror,
+      cluster: null,
+      isClusterStale: true,
+      isTreeClosed: false,
+      notes: null,
+      office: null,
     }
   }
 

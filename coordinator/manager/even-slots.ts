@@ -11,7 +11,8 @@ import type { SlotOrder } from './view.ts'
 export function evenSlots(owned: ReadonlyMap<ChainId, readonly SlotRange[]>): Omit<SlotOrder, 'name'>[] {
   const shares = evenSlotRanges(owned.size).map((range) => slotsIn([range]))
   const chains = [...owned].map(([chain, slots], i) => ({
-    ...{ chain, slots },
+    chain,
+    slots,
     surplus: slotsIn(slots) - (shares[i] ?? 0),
   }))
   const others = rangesWithout(evenSlotRanges(1), [...owned.values()].flat())

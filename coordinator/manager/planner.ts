@@ -53,8 +53,13 @@ const RECOVER = '`catenary coordinator recover --from-servers ...` brings the co
  */
 export function plan(tree: ManagerView, state: PlannerState = newPlannerState()): Plan {
   const draft: Draft = {
-    ...{ proposals: [], waiting: [], misplaced: [] },
-    ...{ refusedResets: [], doneOrders: [], endedMoves: [], isBalanced: false },
+    proposals: [],
+    waiting: [],
+    misplaced: [],
+    refusedResets: [],
+    doneOrders: [],
+    endedMoves: [],
+    isBalanced: false,
   }
   const view = withoutStrangers(tree, draft)
   observe(view, state)

@@ -130,8 +130,10 @@ function httpAnswers(parts: {
   const unready = () => (member.status().leader === null ? 'no leader of the coordinators is known' : null)
   return {
     status: () => ({
-      ...{ ...member.status(), ensemble: member.memberAddresses.map(addressText) },
-      ...{ disk: diskSpaceAt(dataPath), manager: manager?.status() ?? null },
+      ...member.status(),
+      ensemble: member.memberAddresses.map(addressText),
+      disk: diskSpaceAt(dataPath),
+      manager: manager?.status() ?? null,
     }),
     unhealthy: () => failure()?.message ?? null,
     unready,

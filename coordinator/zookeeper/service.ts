@@ -150,7 +150,12 @@ export class ZookeeperListener {
     const { ports, limits } = this.#options
     const { packetBytesMax, trusted } = limits
     const connection = new ClientConnection({
-      ...{ socket, shown, ports, events: this.#connectionEvents, packetBytesMax, held: this.#held },
+      socket,
+      shown,
+      ports,
+      events: this.#connectionEvents,
+      packetBytesMax,
+      held: this.#held,
     })
     if (this.#isTrusted(identitiesOf(connection))) connection.isTrusted = true
     else if (!this.#places.take(connection)) {
@@ -284,7 +289,9 @@ export class ZookeeperListener {
         'authentication failed',
       )
     this.#services.step({
-      ...{ type: 'auth', connection: greeting.number, xid },
+      type: 'auth',
+      connection: greeting.number,
+      xid,
       identities: identities && greeting.identities,
     })
   }

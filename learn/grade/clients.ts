@@ -25,8 +25,15 @@ export class Clients {
     const client = `c${number}`
     const id = this.requests.length + 1
     const request: Request = {
-      ...{ id, client, at, key, put: isPut ? `v${id}` : null, call: ++this.#events },
-      ...{ state: 'open', value: null, returned: Number.POSITIVE_INFINITY },
+      id,
+      client,
+      at,
+      key,
+      put: isPut ? `v${id}` : null,
+      call: ++this.#events,
+      state: 'open',
+      value: null,
+      returned: Number.POSITIVE_INFINITY,
     }
     this.requests.push(request)
     return request

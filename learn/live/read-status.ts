@@ -47,8 +47,11 @@ export function readStatus(status: unknown, address: string): ServerAnswer | Coo
     type: 'coordinator',
     ensemble: listOf(fields['ensemble']).map(textOf),
     coordinator: {
-      ...{ ...like(COORDINATOR, status), ...answer, name: textOf(member) },
-      ...{ leader: textOrNull(leader), votedFor: textOrNull(votedFor) },
+      ...like(COORDINATOR, status),
+      ...answer,
+      name: textOf(member),
+      leader: textOrNull(leader),
+      votedFor: textOrNull(votedFor),
       recentTerms: listOf(recentTerms)
         .slice(-TERMS_MAX)
         .map((each) => like(TERM, each)),
@@ -63,7 +66,8 @@ export function readStatus(status: unknown, address: string): ServerAnswer | Coo
 function readReplica(replica: unknown): LiveReplica {
   const { counters, successor } = fieldsOf(replica)
   return {
-    ...{ ...like(REPLICA, replica), ...like(COUNTERS, counters) },
+    ...like(REPLICA, replica),
+    ...like(COUNTERS, counters),
     successor: fieldsOf(successor)['server'] === undefined ? null : like(SUCCESSOR, successor),
   }
 }
@@ -97,15 +101,30 @@ const MEMBER = { server: UNKNOWN, serving: false, leaving: false }
 const SUCCESSOR = { server: UNKNOWN, lag: 0, hopMs: 0 }
 const COUNTERS = { versionQueries: 0 }
 const REPLICA = {
-  ...{ ...CHAIN, role: UNKNOWN, serving: false, leaving: false, receivingSnapshot: false },
-  ...{ last: 0, durable: 0, commit: 0, dirty: 0, keys: 0, waitingReads: 0 },
+  ...CHAIN,
+  role: UNKNOWN,
+  serving: false,
+  leaving: false,
+  receivingSnapshot: false,
+  last: 0,
+  durable: 0,
+  commit: 0,
+  dirty: 0,
+  keys: 0,
+  waitingReads: 0,
 }
 const SERVER = { incarnation: 0, leaseMs: 0, storage: UNKNOWN, pendingRequests: 0, residentBytes: 0 }
 const TERM = { index: 0, term: 0 }
 const MANAGER = { leads: false }
 const COORDINATOR = {
-  ...{ role: UNKNOWN, term: 0, commit: 0, applied: 0, lastIndex: 0 },
-  ...{ sessions: 0, znodes: 0, watches: 0 },
+  role: UNKNOWN,
+  term: 0,
+  commit: 0,
+  applied: 0,
+  lastIndex: 0,
+  sessions: 0,
+  znodes: 0,
+  watches: 0,
 }
 
 const TERMS_MAX = 20

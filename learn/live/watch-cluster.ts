@@ -111,7 +111,10 @@ export class ClusterWatch {
     if (servers.length === 0) return null
     const { cluster, transport = 'tcp', credentials = {}, tls = null } = this.#options
     return connect({
-      ...{ servers, transport, connectTimeoutMs: CONNECT_MS, timeoutMs: ASK_MS },
+      servers,
+      transport,
+      connectTimeoutMs: CONNECT_MS,
+      timeoutMs: ASK_MS,
       ...(cluster !== undefined && { cluster }),
       ...credentials,
       ...(tls && transport === 'tcp' && { tls }),

@@ -2,14 +2,36 @@
 import type { Command } from '../command.ts'
 
 export const CATEGORIES: readonly string[] = [
-  ...['keyspace', 'read', 'write', 'set', 'sortedset', 'list', 'hash', 'string', 'bitmap', 'pubsub'],
-  ...['admin', 'fast', 'slow', 'dangerous', 'connection', 'transaction', 'scripting'],
+  'keyspace',
+  'read',
+  'write',
+  'set',
+  'sortedset',
+  'list',
+  'hash',
+  'string',
+  'bitmap',
+  'pubsub',
+  'admin',
+  'fast',
+  'slow',
+  'dangerous',
+  'connection',
+  'transaction',
+  'scripting',
 ]
 
 /** The category of each group of commands that has one. */
 const OF_GROUP: Readonly<Record<string, string>> = {
-  ...{ generic: '@keyspace', set: '@set', 'sorted-set': '@sortedset', list: '@list', hash: '@hash' },
-  ...{ string: '@string', bitmap: '@bitmap', transactions: '@transaction', connection: '@connection' },
+  generic: '@keyspace',
+  set: '@set',
+  'sorted-set': '@sortedset',
+  list: '@list',
+  hash: '@hash',
+  string: '@string',
+  bitmap: '@bitmap',
+  transactions: '@transaction',
+  connection: '@connection',
   scripting: '@scripting',
 }
 

@@ -78,7 +78,10 @@ function nodeLine({ listener: { topology, store }, follows }: RedisSession, node
     `${address.host}:${address.port}@${Math.min(65_535, address.port + BUS_OFFSET)}`,
     flags.join(','),
     master === null ? '-' : topology.idOf(master),
-    ...['0', '0', String(topology.epoch), 'connected'],
+    '0',
+    '0',
+    String(topology.epoch),
+    'connected',
     ...slots.map(rangeText),
   ].join(' ')
 }
@@ -117,8 +120,20 @@ const byManager = refusing(
 )
 
 const OF_MANAGER = [
-  ...['meet', 'forget', 'addslots', 'addslotsrange', 'delslots', 'delslotsrange', 'flushslots', 'setslot'],
-  ...['replicate', 'failover', 'reset', 'bumpepoch', 'set-config-epoch', 'saveconfig'],
+  'meet',
+  'forget',
+  'addslots',
+  'addslotsrange',
+  'delslots',
+  'delslotsrange',
+  'flushslots',
+  'setslot',
+  'replicate',
+  'failover',
+  'reset',
+  'bumpepoch',
+  'set-config-epoch',
+  'saveconfig',
 ]
 
 const CLUSTER: Subcommands = {

@@ -142,8 +142,14 @@ function setOption(
 }
 
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ '"': '\\"', '\\': '\\\\', '/': '\\/' },
-  ...{ '\b': '\\b', '\t': '\\t', '\n': '\\n', '\f': '\\f', '\r': '\\r' },
+  '"': '\\"',
+  '\\': '\\\\',
+  '/': '\\/',
+  '\b': '\\b',
+  '\t': '\\t',
+  '\n': '\\n',
+  '\f': '\\f',
+  '\r': '\\r',
 }
 const ESCAPED = /["\\/\0-\x1f\x7f]/g
 /** Nothing interrupts the search for all matches in a text. */

@@ -3,8 +3,12 @@ import type { Machine } from './machine.ts'
 
 /** Tokens, and the names that errors give them. */
 const SINGLE: Readonly<Record<string, string>> = {
-  ...{ '{': 'T_OBJ_BEGIN', '}': 'T_OBJ_END', '[': 'T_ARR_BEGIN', ']': 'T_ARR_END' },
-  ...{ ':': 'T_COLON', ',': 'T_COMMA' },
+  '{': 'T_OBJ_BEGIN',
+  '}': 'T_OBJ_END',
+  '[': 'T_ARR_BEGIN',
+  ']': 'T_ARR_END',
+  ':': 'T_COLON',
+  ',': 'T_COMMA',
 }
 const WORDS: Readonly<Record<string, string>> = { true: 'T_BOOLEAN', false: 'T_BOOLEAN', null: 'T_NULL' }
 
@@ -17,8 +21,14 @@ const PLAIN = /[^"\\\0]*/y
 const SURROGATES = /\\u(d[89ab][0-9a-f]{2})\\u(d[c-f][0-9a-f]{2})/iy
 const CODE_UNIT = /\\u(?!d[89a-f])([0-9a-f]{4})/iy
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ '"': '"', '\\': '\\', '/': '/' },
-  ...{ b: '\b', t: '\t', n: '\n', f: '\f', r: '\r' },
+  '"': '"',
+  '\\': '\\',
+  '/': '/',
+  b: '\b',
+  t: '\t',
+  n: '\n',
+  f: '\f',
+  r: '\r',
 }
 
 export class JsonReader {

@@ -6,8 +6,15 @@ import { type Machine, REGISTRY, TYPE } from './machine.ts'
 
 /** Fields that say how a table is written. */
 const FIELDS = [
-  ...['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'],
-  ...['format', 'string'],
+  'err',
+  'ok',
+  'double',
+  'big_number',
+  'verbatim_string',
+  'map',
+  'set',
+  'format',
+  'string',
 ] as const
 type Field = (typeof FIELDS)[number]
 

@@ -72,8 +72,15 @@ export class RedisLibrary {
     const [major = 0, minor = 0, patch = 0] = REDIS_VERSION.split('.').map(Number)
     return {
       redis: {
-        ...{ LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 },
-        ...{ REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: REPLICATE_ALL },
+        LOG_DEBUG: 0,
+        LOG_VERBOSE: 1,
+        LOG_NOTICE: 2,
+        LOG_WARNING: 3,
+        REPL_NONE: 0,
+        REPL_AOF: 1,
+        REPL_SLAVE: 2,
+        REPL_REPLICA: 2,
+        REPL_ALL: REPLICATE_ALL,
         REDIS_VERSION,
         REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch,
         call: (thread) => this.#command(thread, true),

@@ -9,8 +9,17 @@ const INT_MAX = 2 ** 31 - 1
 
 /** Sizes on a 64-bit computer, where Redis runs. Other letters have a size of their own, or none. */
 const SIZES: Readonly<Record<string, number>> = {
-  ...{ b: 1, B: 1, h: 2, H: 2, l: 8, L: 8, T: 8 },
-  ...{ f: 4, d: 8, x: 1, s: 0 },
+  b: 1,
+  B: 1,
+  h: 2,
+  H: 2,
+  l: 8,
+  L: 8,
+  T: 8,
+  f: 4,
+  d: 8,
+  x: 1,
+  s: 0,
 }
 const INTEGERS = 'bBhHlLTiI'
 

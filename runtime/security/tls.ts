@@ -137,7 +137,8 @@ export class NodeTls implements ListenerTls {
     const { ca, cert, key } = this.#pem
     return {
       minVersion: 'TLSv1.2' as const,
-      ...{ cert: bufferOf(cert), key: bufferOf(key) },
+      cert: bufferOf(cert),
+      key: bufferOf(key),
       ...(this.mutual && ca !== undefined && { ca: bufferOf(ca) }),
     }
   }

@@ -27,14 +27,19 @@ import { ALL_KINDS, LOSSES_OF_THE_TREE } from './kinds.ts'
 const target = variants('role', {
   process: { name: text },
   // Places in the newest configuration of this chain. Where nobody has it, the fault strikes nobody.
-  ...{ head: { chain: text }, middle: { chain: text }, tail: { chain: text }, joiner: { chain: text } },
+  head: { chain: text },
+  middle: { chain: text },
+  tail: { chain: text },
+  joiner: { chain: text },
   // A replica of this chain that waits for an answer about the newest committed version. Where none waits,
   // the fault strikes nobody.
   asker: { chain: text },
   // The head of this chain that has yielded, and has not heard yet that the chain has turned.
   yielder: { chain: text },
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
-  ...{ leader: {}, follower: {}, manager: {} },
+  leader: {},
+  follower: {},
+  manager: {},
   // While slots move: the manager, or the head of the chain that gives or gets them.
   mover: { part: oneOf(['manager', 'from', 'to']) },
   // The client with this number, modulo the number of clients.
@@ -125,7 +130,9 @@ const environment = object({
 export type Environment = ValueOf<typeof environment>
 
 const plan = object({
-  ...{ seed: count, durationMs: count, clients: count },
+  seed: count,
+  durationMs: count,
+  clients: count,
   // Kinds of faults that are on in this run.
   kinds: listOf(kind),
   environment,

@@ -338,8 +338,15 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
     })
   const coordinators = names.coordinators.map((name) =>
     make(name, 'coordinator', [
-      ...['--id', name, '--data', join(directory, name), '--members', ensemble],
-      ...['--http-port', String(ports.get(name)?.http), ...shape],
+      '--id',
+      name,
+      '--data',
+      join(directory, name),
+      '--members',
+      ensemble,
+      '--http-port',
+      String(ports.get(name)?.http),
+      ...shape,
     ]),
   )
   const managers =
@@ -348,15 +355,25 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       : [make('manager-1', 'manager', ['--name', 'manager-1', '--coordinator', client, ...shape])]
   const servers = names.servers.map((name) =>
     make(name, 'server', [
-      ...['--id', name, '--data', join(directory, name), '--port', String(port(name))],
-      ...['--host', site(name).host],
-      ...['--http-port', String(ports.get(name)?.http), '--coordinator', client],
+      '--id',
+      name,
+      '--data',
+      join(directory, name),
+      '--port',
+      String(port(name)),
+      '--host',
+      site(name).host,
+      '--http-port',
+      String(ports.get(name)?.http),
+      '--coordinator',
+      client,
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
       // These servers need no separate port for each other.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
       ...(options.ownZones ? ['--zone', name] : []),
-      ...['--coordinator-tick', String(options.ensemble?.tickMs ?? 0)],
+      '--coordinator-tick',
+      String(options.ensemble?.tickMs ?? 0),
     ]),
   )
   return new LocalCluster(options, { coordinators, managers, servers, ports })
@@ -364,9 +381,16 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
 
 /** The arguments by which the first manager shapes a new cluster. */
 const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number): string[] => [
-  ...['--chains', String(options.chains ?? 1), '--replicas', String(options.replication ?? 3)],
-  ...['--replication', options.protocol ?? 'craq', '--durability', options.durability ?? 'sync'],
-  ...['--session-timeout', String(sessionTimeoutMs)],
+  '--chains',
+  String(options.chains ?? 1),
+  '--replicas',
+  String(options.replication ?? 3),
+  '--replication',
+  options.protocol ?? 'craq',
+  '--durability',
+  options.durability ?? 'sync',
+  '--session-timeout',
+  String(sessionTimeoutMs),
 ]
 
 /**

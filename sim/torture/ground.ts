@@ -49,7 +49,10 @@ export async function prepareGround(options: GroundOptions): Promise<Ground> {
   const machines = await tryFor(['disk-full', 'power-cut'], () => openDisks(options))
   const { disks, bootIds } = machines ?? { disks: new Map<string, Disk>(), bootIds: null }
   return {
-    ...{ refused, network, disks, bootIds },
+    refused,
+    network,
+    disks,
+    bootIds,
     site: (name) => {
       const { host, launcher } = network?.site(name) ?? { host: '127.0.0.1', launcher: [] }
       return { host, launcher: [...(bootIds?.launcher(name) ?? []), ...launcher] }

@@ -86,9 +86,16 @@ export class Load {
     const { history, rng } = this.#options
     this.#workloads.push(
       new Workload({
-        ...{ client: clientOver(engine, name), rng: rng.fork(name), history, groups: this.#groups },
-        ...{ thinkMs: [0, this.#pauseMsMax], echoes: ECHOES, edgeShare: EDGE_SHARE },
-        ...{ committed: null, procedures: false, caches: false },
+        client: clientOver(engine, name),
+        rng: rng.fork(name),
+        history,
+        groups: this.#groups,
+        thinkMs: [0, this.#pauseMsMax],
+        echoes: ECHOES,
+        edgeShare: EDGE_SHARE,
+        committed: null,
+        procedures: false,
+        caches: false,
       }),
     )
   }

@@ -31,8 +31,11 @@ export class RedisWitness {
     }))
     // It follows redirections. It must not repeat a write that got no answer, because that could count twice.
     const redis = new Cluster(listeners, {
-      ...{ scaleReads: 'all', slotsRefreshInterval: 1000, enableOfflineQueue: false },
-      ...{ retryDelayOnFailover: 0, retryDelayOnClusterDown: 0 },
+      scaleReads: 'all',
+      slotsRefreshInterval: 1000,
+      enableOfflineQueue: false,
+      retryDelayOnFailover: 0,
+      retryDelayOnClusterDown: 0,
       redisOptions: { autoResendUnfulfilledCommands: false },
     })
     return new RedisWitness(redis, name, options)

@@ -194,7 +194,12 @@ async function suffered(
     },
   })
   const plan = planFaults({
-    ...{ rng: rng.fork('plan'), durationMs, faults, servers, coordinators, chains },
+    rng: rng.fork('plan'),
+    durationMs,
+    faults,
+    servers,
+    coordinators,
+    chains,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
   })
   const load = await Load.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })

@@ -9,14 +9,20 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 const KEY = asKey('k')
 const CALL: Call = { type: 'call', keys: [KEY], procedure: new Uint8Array() }
 const put = (bytes: number): Mutation => ({
-  ...{ type: 'put', key: KEY, value: new Uint8Array(bytes) },
+  type: 'put',
+  key: KEY,
+  value: new Uint8Array(bytes),
   expiry: { type: 'set', atWallMs: asMillis(0) },
 })
 
 /** What a head makes of the outcome of a procedure. */
 const called = (outcome: ProcedureOutcome, keepsResult = true) =>
   evaluate(CALL, {
-    ...{ newest: () => null, seq: asSeq(7), wallMs: asMillis(0), limits: CHAIN_LIMITS, keepsResult },
+    newest: () => null,
+    seq: asSeq(7),
+    wallMs: asMillis(0),
+    limits: CHAIN_LIMITS,
+    keepsResult,
     call: () => outcome,
   })
 

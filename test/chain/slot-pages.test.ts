@@ -32,7 +32,10 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const told: ChainMessage[] = []
   const [sent, replies]: [string[], unknown[]] = [[], []]
   const out: Outbox = {
-    ...{ persist() {}, report() {}, flushStore() {}, note() {} },
+    persist() {},
+    report() {},
+    flushStore() {},
+    note() {},
     send: (_to, { type }) => sent.push(type),
     reply: (_request, result) => replies.push(result),
     tellChain: (_chain, _to, message) => told.push(message),
@@ -49,7 +52,12 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   }
   configure(1, { moving: MOVE })
   return {
-    ...{ replica, told, sent, replies, turn, configure },
+    replica,
+    told,
+    sent,
+    replies,
+    turn,
+    configure,
     /** A turn whose entries do not reach the disk. */
     withoutDisk(event: ReplicaEvent) {
       step(replica, event, out)

@@ -57,16 +57,28 @@ describe('agrees with trying every order', () => {
     ]
     const history = (version: number): readonly Operation[] => [
       {
-        ...{ id: 0, process: 'b', input: { f: 'append', key: 'x', value: '1' }, output: { version: 2 } },
-        ...{ call: 0, return: 1 },
+        id: 0,
+        process: 'b',
+        input: { f: 'append', key: 'x', value: '1' },
+        output: { version: 2 },
+        call: 0,
+        return: 1,
       },
       {
-        ...{ id: 1, process: 'a', input: { f: 'txn', compares: [], reads: [], writes }, output: null },
-        ...{ call: 1, return: Number.POSITIVE_INFINITY },
+        id: 1,
+        process: 'a',
+        input: { f: 'txn', compares: [], reads: [], writes },
+        output: null,
+        call: 1,
+        return: Number.POSITIVE_INFINITY,
       },
       {
-        ...{ id: 2, process: 'c', input: { f: 'multi-get', keys: ['x', 'y'] } },
-        ...{ output: { values: [null, { value: '5', version }] }, call: 2, return: 3 },
+        id: 2,
+        process: 'c',
+        input: { f: 'multi-get', keys: ['x', 'y'] },
+        output: { values: [null, { value: '5', version }] },
+        call: 2,
+        return: 3,
       },
     ]
     expect(judge(history(3), true)).toBe('linearizable')

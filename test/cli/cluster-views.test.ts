@@ -112,7 +112,12 @@ describe('status', () => {
     const running = (server: string, version: string, isFull: boolean): ServerStatus => ({
       server,
       status: {
-        ...{ server, version, isFull, storage: 'ok', otherCluster: null, admitted: true },
+        server,
+        version,
+        isFull,
+        storage: 'ok',
+        otherCluster: null,
+        admitted: true,
         replicas: [],
       },
       error: null,

@@ -41,13 +41,21 @@ test('export writes hashes, and import takes them back', async () => {
   expect(exported).toMatchObject({ status: 0, stderr: expect.stringContaining('exported 7 records') })
   const lines = exported.stdout.trim().split('\n')
   expect(lines.map((line) => JSON.parse(line).key)).toEqual([
-    ...['x:bytes', 'x:large', 'x:large', 'x:large', 'x:list'],
-    ...['x:plain', 'x:small', 'x:some', 'x:sorted'],
+    'x:bytes',
+    'x:large',
+    'x:large',
+    'x:large',
+    'x:list',
+    'x:plain',
+    'x:small',
+    'x:some',
+    'x:sorted',
   ])
   expect(JSON.parse(lines[4] ?? '')).toEqual({ key: 'x:list', type: 'list', values: items })
   expect(lines[0]).toBe('{"key":"x:bytes","type":"hash","fieldsBase64":{"/w==":"eA=="}}')
   expect(JSON.parse(lines[6] ?? '')).toEqual({
-    ...{ key: 'x:small', type: 'hash' },
+    key: 'x:small',
+    type: 'hash',
     fields: Object.fromEntries([
       ['name', 'ä'],
       ['__proto__', 'no'],
@@ -73,7 +81,12 @@ test('scan, get and watch tell that a key holds a hash', async () => {
   await client.hash('y:h').set({ b: '2' })
   const columns = (await watched).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
   expect(columns).toEqual([
-    ...['put-field y:h a 1', 'expire y:h', 'delete-field y:h a', 'delete y:h', 'put-field y:h b 2', ''],
+    'put-field y:h a 1',
+    'expire y:h',
+    'delete-field y:h a',
+    'delete y:h',
+    'put-field y:h b 2',
+    '',
   ])
   const added = run(['watch', 'z:', '--from-seq', '1', '--limit', '1', '--json'])
   await client.script("redis.call('ZADD', KEYS[1], 2, 'a')", { keys: ['z:s'] })

@@ -11,8 +11,16 @@ const MEMBERS = ['n1', 'n2', 'n3'].map((server) => ({ server, serving: true, lea
 function answer(server: string, more: object = {}, replica: object = {}): ServerStatus {
   const own = { chain: 'c0', role: 'middle', epoch: 4, members: MEMBERS, joining: null, serving: true }
   const status = {
-    ...{ server, version: '1.0.0', storage: 'ok', admitted: true, otherCluster: null, leaseMs: 900 },
-    ...{ disk: { freeBytes: 2 ** 33 }, residentBytes: 2 ** 27, cluster: CLUSTER, isFull: false },
+    server,
+    version: '1.0.0',
+    storage: 'ok',
+    admitted: true,
+    otherCluster: null,
+    leaseMs: 900,
+    disk: { freeBytes: 2 ** 33 },
+    residentBytes: 2 ** 27,
+    cluster: CLUSTER,
+    isFull: false,
     replicas: [{ ...own, last: 9, leaving: false, unread: null, suspects: null, ...replica }],
     ...more,
   }
@@ -20,7 +28,12 @@ function answer(server: string, more: object = {}, replica: object = {}): Server
 }
 
 const coordinator = (more: Partial<SeenCoordinator> = {}): SeenCoordinator => ({
-  ...{ client: 'a:2181', answers: true, serves: true, state: 'leader', version: '1.0.0', freeMiB: 9000 },
+  client: 'a:2181',
+  answers: true,
+  serves: true,
+  state: 'leader',
+  version: '1.0.0',
+  freeMiB: 9000,
   ...more,
 })
 

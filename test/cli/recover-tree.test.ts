@@ -13,7 +13,10 @@ test('a manager that founds a cluster while the old one is being recovered does 
   const client = coordinator({ servers: `${host}:${port}` })
   try {
     const config: ChainConfig = {
-      ...{ chain: asChainId('c0'), epoch: asEpoch(7), slots: [[0, 16_383]], joining: null },
+      chain: asChainId('c0'),
+      epoch: asEpoch(7),
+      slots: [[0, 16_383]],
+      joining: null,
       members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
     }
     const empty = await readOldTree(client)

@@ -176,10 +176,19 @@ describe('a watch', () => {
     }, 20_000)
     await client.put('{w}last', '')
     expect(await take(watch, 13)).toEqual([
-      ...['put {w}h a hash 1', 'put {w}h b hash 2', 'put {w}h hash  expires', 'delete {w}h a'],
-      ...['delete {w}h', 'put {w}h c hash 3', 'delete {w}h'],
-      ...['put {w}h d hash 4', 'delete {w}h d', 'delete {w}h'],
-      ...['put {w}h e hash 5', 'put {w}h string plain', 'put {w}last string '],
+      'put {w}h a hash 1',
+      'put {w}h b hash 2',
+      'put {w}h hash  expires',
+      'delete {w}h a',
+      'delete {w}h',
+      'put {w}h c hash 3',
+      'delete {w}h',
+      'put {w}h d hash 4',
+      'delete {w}h d',
+      'delete {w}h',
+      'put {w}h e hash 5',
+      'put {w}h string plain',
+      'put {w}last string ',
     ])
     watch.close()
   })
@@ -194,7 +203,11 @@ describe('a watch', () => {
     await run('ZREM', 'a')
     await run('DEL')
     expect(await take(watch, 5)).toEqual([
-      ...['put {z} a zset 1', 'put {z} b zset -2.5', 'put {z} a zset 2', 'delete {z} a', 'delete {z}'],
+      'put {z} a zset 1',
+      'put {z} b zset -2.5',
+      'put {z} a zset 2',
+      'delete {z} a',
+      'delete {z}',
     ])
     watch.close()
   })

@@ -34,14 +34,20 @@ describe('ports and directories', () => {
   const start = (args: Record<string, string>, command = 'server', ...flags: string[]) =>
     catenary([command, ...Object.entries(args).flatMap(([name, value]) => [`--${name}`, value]), ...flags])
   const serverArgs = (more: Record<string, string>) => ({
-    ...{ id: 'n9', data: freshDirectory(), port: '0', 'http-port': '0' },
-    ...{ coordinator: world.cluster.coordinatorAddresses.join(','), ...more },
+    id: 'n9',
+    data: freshDirectory(),
+    port: '0',
+    'http-port': '0',
+    coordinator: world.cluster.coordinatorAddresses.join(','),
+    ...more,
   })
 
   test('a port in use: status 1, and one line that names it', async () => {
     const [free = 0, another = 0] = await freePorts(2)
     const member = (ports: string) => ({
-      ...{ id: 'coordinator-1', data: freshDirectory(), 'http-port': '0' },
+      id: 'coordinator-1',
+      data: freshDirectory(),
+      'http-port': '0',
       members: `coordinator-1=127.0.0.1:${ports}`,
     })
     const attempts = [

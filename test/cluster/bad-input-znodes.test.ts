@@ -14,8 +14,15 @@ const saysSo = (process: LocalProcess, text: string, times = 1) =>
 
 const registration = (wrong: object) =>
   JSON.stringify({
-    ...{ server: 'x', incarnation: 1, host: '127.0.0.1', port: 1, httpPort: 1, zone: '', dataId: 'd' },
-    ...{ holds: {}, draining: false },
+    server: 'x',
+    incarnation: 1,
+    host: '127.0.0.1',
+    port: 1,
+    httpPort: 1,
+    zone: '',
+    dataId: 'd',
+    holds: {},
+    draining: false,
     ...wrong,
   })
 

@@ -15,7 +15,12 @@ import { builtEntry } from '../support/cluster.ts'
 test('a cluster on [::1]: members, servers, clients, commands', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-ipv6-'))
   const cluster = await startLocalCluster({
-    ...{ directory, entry: builtEntry(), coordinators: 3, servers: 2, replication: 2, redis: 'cluster' },
+    directory,
+    entry: builtEntry(),
+    coordinators: 3,
+    servers: 2,
+    replication: 2,
+    redis: 'cluster',
     site: () => ({ host: '::1', launcher: [] }),
   })
   const zk = coordinator({ servers: cluster.coordinatorAddresses })

@@ -27,8 +27,13 @@ async function clusterId({ coordinator }: TestCluster): Promise<string> {
 
 const recover = ({ cluster }: TestCluster, ...more: string[]) =>
   catenary([
-    ...['coordinator', 'recover', '--from-servers', cluster.clientServers.join(',')],
-    ...['--coordinator', cluster.coordinatorAddresses.join(','), ...more],
+    'coordinator',
+    'recover',
+    '--from-servers',
+    cluster.clientServers.join(','),
+    '--coordinator',
+    cluster.coordinatorAddresses.join(','),
+    ...more,
   ])
 
 const filesIn = (directory: string) => [

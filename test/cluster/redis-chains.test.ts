@@ -105,7 +105,8 @@ test('every client reaches all keys, at masters and at replicas', async () => {
 
   const { stdout } = await run('/usr/bin/python3', [
     join(import.meta.dirname, 'redis-chains.py'),
-    ...[String(ports[0]), String(KEYS.length)],
+    String(ports[0]),
+    String(KEYS.length),
   ])
   expect(stdout).toBe('all is well\n')
 })

@@ -157,7 +157,13 @@ describe.each([
     const every = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i))
     const long = (first: string, last: string) => first.repeat(4096 - last.length) + last
     const keys = [
-      ...['', '\0', '\0\0', '\xff', '\xff\xff', '\0\xff', every.join('')],
+      '',
+      '\0',
+      '\0\0',
+      '\xff',
+      '\xff\xff',
+      '\0\xff',
+      every.join(''),
       ...every.slice(1, 255),
       ...['\0', 'a', '\xff'].flatMap((first) => [
         long(first, ''),

@@ -61,8 +61,17 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
   listener.connected(7, 1n, 4_000)
   const data = new Uint8Array(1024 * 1024)
   const stat = {
-    ...{ czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 0, cversion: 0, aversion: 0 },
-    ...{ ephemeralOwner: 0n, dataLength: data.length, numChildren: 0, pzxid: 1 },
+    czxid: 1,
+    mzxid: 1,
+    ctime: 1,
+    mtime: 1,
+    version: 0,
+    cversion: 0,
+    aversion: 0,
+    ephemeralOwner: 0n,
+    dataLength: data.length,
+    numChildren: 0,
+    pzxid: 1,
   }
   for (let xid = 1; xid <= 100; xid += 1) listener.reply(7, xid, 1, 0, { type: 'getData', data, stat })
   expect(destroyed).toBe(true)

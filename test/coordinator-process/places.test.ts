@@ -96,13 +96,11 @@ test('who belongs to the cluster gets what a stranger has locked', async () => {
   const options = { chainCount: 1, replicationFactor: 1, durability: 'memory', replication: 'craq' } as const
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const manager = startManager({
-    ...{
-      coordinator: servers,
-      name: 'first',
-      options: { ...options, sessionTimeoutMs: 2000 },
-      access,
-      logger,
-    },
+    coordinator: servers,
+    name: 'first',
+    options: { ...options, sessionTimeoutMs: 2000 },
+    access,
+    logger,
   })
   await eventually('it founds the cluster', () => manager.status().leads)
   const operator = coordinator({ servers, ...access })

@@ -15,7 +15,10 @@ const count = { type: 'string', default: '0' } as const
 
 const { values } = parseArgs({
   options: {
-    ...{ native: count, http: count, redis: count, zookeeper: count },
+    native: count,
+    http: count,
+    redis: count,
+    zookeeper: count,
     seed: { type: 'string', default: '1' },
     secured: { type: 'boolean', default: false },
   },

@@ -31,22 +31,33 @@ const CHAINS = ['c0', 'c0', 'c0', 'c0', 'c0', 'c1', 'listeners', '', '../..', '_
 const KEYS = Array.from({ length: 40 }, (_, n) => `hostile-${n}`)
 const ODD_KEYS = ['', '\0', '\xff\xfe', 'k'.repeat(4097), '{', '{}', '{a}b', '__proto__']
 const COMMANDS = [
-  ...[
-    'put',
-    'put',
-    'put',
-    'delete',
-    'append',
-    'prepend',
-    'increment',
-    'get-and-set',
-    'expire',
-    'transaction',
-  ],
+  'put',
+  'put',
+  'put',
+  'delete',
+  'append',
+  'prepend',
+  'increment',
+  'get-and-set',
+  'expire',
+  'transaction',
 ] as const
 const CHAIN_KINDS = [
-  ...['append', 'append', 'ack', 'ack', 'version-query', 'version-reply', 'barrier', 'barrier-reply'],
-  ...['link-request', 'link-accept', 'snapshot-page', 'snapshot-ack', 'config', 'config-request', 'other'],
+  'append',
+  'append',
+  'ack',
+  'ack',
+  'version-query',
+  'version-reply',
+  'barrier',
+  'barrier-reply',
+  'link-request',
+  'link-accept',
+  'snapshot-page',
+  'snapshot-ack',
+  'config',
+  'config-request',
+  'other',
 ] as const
 /** An epoch that is over, and epochs that will never come: messages of both must have no effect. */
 const FENCED_EPOCHS = [0, 2 ** 40, Number.MAX_SAFE_INTEGER]
@@ -288,8 +299,14 @@ export class PayloadMaker {
     switch (type) {
       case 'append':
         return {
-          ...{ type, epoch, attempt, previous: this.#position(), entries: this.#entries() },
-          ...{ upstreamDurable: last, commit, sentAt: asMillis(1) },
+          type,
+          epoch,
+          attempt,
+          previous: this.#position(),
+          entries: this.#entries(),
+          upstreamDurable: last,
+          commit,
+          sentAt: asMillis(1),
         }
       case 'ack':
         return { type, epoch, attempt, commit, received: last, echo: asMillis(rng.pick([-1, 0, 1e15])) }
@@ -314,8 +331,14 @@ export class PayloadMaker {
         }
       case 'link-accept':
         return {
-          ...{ type, epoch, incarnation, attempt, from: this.#position() },
-          ...{ transfer, last, serving: rng.chance(0.5) },
+          type,
+          epoch,
+          incarnation,
+          attempt,
+          from: this.#position(),
+          transfer,
+          last,
+          serving: rng.chance(0.5),
         }
       case 'snapshot-page': {
         const items = [

@@ -66,14 +66,12 @@ export class PeerPayloadMaker {
       () => ({
         type: 'raft',
         message: {
-          ...{
-            type: 'append-entries',
-            term,
-            round: number(),
-            prevIndex: index,
-            prevTerm: term,
-            commit: index,
-          },
+          type: 'append-entries',
+          term,
+          round: number(),
+          prevIndex: index,
+          prevTerm: term,
+          commit: index,
           entries: [{ term, index: asLogIndex(index + 1), command }],
         },
       }),

@@ -27,8 +27,15 @@ export async function startProcessTarget({
 }): Promise<ProcessTarget> {
   const directory = fs.mkdtempSync(join(tmpdir(), 'catenary-fuzz-'))
   const cluster = await startLocalCluster({
-    ...{ directory, entry: ENTRY, coordinators: 1, servers, replication: servers, redis: 'proxy' },
-    ...{ durability: 'memory', logLevel: 'warn', sessionTimeoutMs: 10_000 },
+    directory,
+    entry: ENTRY,
+    coordinators: 1,
+    servers,
+    replication: servers,
+    redis: 'proxy',
+    durability: 'memory',
+    logLevel: 'warn',
+    sessionTimeoutMs: 10_000,
     env: { CATENARY_MAX_SESSION_TIMEOUT: '10000' }, // sessions of hostile clients end soon after them
     ...(secret !== null && { secret }),
   })

@@ -78,14 +78,16 @@ const INPUTS_MAX = 30
 const TRIES = 4
 const PEER_REASONS = new RegExp(
   [
-    ...[
-      'it is no member of this ensemble',
-      'it belongs to ensemble',
-      'not a msgpack payload',
-      'after its end',
-    ],
-    ...['begins with a name', 'not a message of a coordinator', 'an array that long', 'arrays within arrays'],
-    ...['a value of kind', 'cut short'],
+    'it is no member of this ensemble',
+    'it belongs to ensemble',
+    'not a msgpack payload',
+    'after its end',
+    'begins with a name',
+    'not a message of a coordinator',
+    'an array that long',
+    'arrays within arrays',
+    'a value of kind',
+    'cut short',
   ].join('|'),
 )
 /** The server's reasons for a frame that is too long for a proof, or is none. */

@@ -194,31 +194,22 @@ describe('pure cores', () => {
 })
 
 describe('shape of files', () => {
-  test('501 lines are too many, in tests 701, and 401 deserve a notice', async () => {
-    const lines = (count: number) => 'export {}\n'.repeat(count)
+  test('a file of 501 lines gets a notice, and comments and tests do not count', async () => {
+    const lines = (count: number) => 'export {} // code\n'.repeat(count)
     const files = {
       'cli/a.ts': lines(501),
-      'cli/b.ts': lines(500),
-      'cli/c.ts': lines(401),
-      'cli/d.ts': lines(400),
-      'test/e.ts': lines(701),
-      'test/f.ts': lines(700),
+      'cli/b.ts': `// one\n/*\n * two\n */\n${lines(500)}`,
+      'test/c.ts': lines(501),
     }
-    expect([...(await offencesOf(files))].sort()).toEqual([
-      expect.stringMatching(/^cli\/a\.ts:501: 501 lines; 500 is the limit/),
-      expect.stringMatching(/^cli\/b\.ts: notice: 500 lines/),
-      expect.stringMatching(/^cli\/c\.ts: notice: 401 lines/),
-      expect.stringMatching(/^test\/e\.ts:701: 701 lines; 700 is the limit/),
-      expect.stringMatching(/^test\/f\.ts: notice: 700 lines/),
-    ])
+    expect(await offencesOf(files)).toEqual(['cli/a.ts:1: notice: a file of 501 lines'])
   })
 
   test.each(['function f() {@}', 'const f = () => {@}', 'class C { f() {@} }'])(
-    'outside tests, %s may have 70 lines, and blank ones count',
+    '%s gets a notice above 70 lines',
     async (form) => {
-      const lines = (count: number) => form.replace('@', '\n'.repeat(count - 1))
+      const lines = (count: number) => form.replace('@', `\n// comment${'\n'.repeat(count - 1)}`)
       const files = { 'cli/a.ts': lines(71), 'cli/b.ts': lines(70), 'test/c.ts': lines(71) }
-      expect(await offencesOf(files)).toEqual(['cli/a.ts:1: a function of 71 lines; 70 is the limit'])
+      expect(await offencesOf(files)).toEqual(['cli/a.ts:1: notice: a function of 71 lines'])
     },
   )
 

@@ -14,8 +14,14 @@ const read = (path: string): string => readFileSync(join(import.meta.dirname, '.
 
 const [KiB, MiB] = [1024, 1024 ** 2]
 const UNITS: Readonly<Record<string, number>> = {
-  ...{ KiB, MiB, MEBIBYTE: MiB, GiB: 1024 ** 3 },
-  ...{ s: 1000, seconds: 1000, minutes: 60_000, '%': 0.01 },
+  KiB,
+  MiB,
+  MEBIBYTE: MiB,
+  GiB: 1024 ** 3,
+  s: 1000,
+  seconds: 1000,
+  minutes: 60_000,
+  '%': 0.01,
 }
 
 /** Computes a constant such as `64 * 1024 ** 2`. The name `A.b` means the field `b` of the constant `A`. */

@@ -42,7 +42,9 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
     everyMs: 50,
     watch: { addresses: processes.map(({ address }) => address) },
     health: async () => ({
-      ...{ command: 'catenary health', head: ['process', 'state'], rows: [['n1', 'has a lease']] },
+      command: 'catenary health',
+      head: ['process', 'state'],
+      rows: [['n1', 'has a lease']],
       problems: ['n2 does not answer: start it'],
     }),
     controls: {

@@ -43,12 +43,22 @@ export function serverStatus(server: string, options: { epoch?: number; members?
     residentBytes: 1,
     replicas: [
       {
-        ...{ chain: 'c0', role, epoch, serving: true, last: 9, durable: 9, commit: 8, dirty: 1, keys: 4 },
+        chain: 'c0',
+        role,
+        epoch,
+        serving: true,
+        last: 9,
+        durable: 9,
+        commit: 8,
+        dirty: 1,
+        keys: 4,
       },
     ],
     configurations: [
       {
-        ...{ chain: 'c0', epoch, slots: [[0, 16_383]] },
+        chain: 'c0',
+        epoch,
+        slots: [[0, 16_383]],
         members: members.map((name) => ({ server: name, serving: true, leaving: false })),
         joining: null,
       },

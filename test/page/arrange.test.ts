@@ -4,7 +4,13 @@ import { areNeighbours, curveOf, dotOn, layOut } from '../../learn/page/ui/figur
 
 const LABEL = { width: 40, height: 12 }
 const dot = (x: number, y: number, more: Partial<Dot> = {}): Dot => ({
-  ...{ x, y, way: 'n1 n2', chosen: false, label: () => LABEL, sides: ['right', 'left'], between: null },
+  x,
+  y,
+  way: 'n1 n2',
+  chosen: false,
+  label: () => LABEL,
+  sides: ['right', 'left'],
+  between: null,
   ...more,
 })
 
@@ -56,7 +62,13 @@ test('on a phone, the servers stand one below the other, and the clients beside 
   const chain = ['n1', 'n2', 'n3']
   const clients = ['client-1', 'client-2']
   const { boxes, height } = layOut({
-    ...{ width: 360, scale: 1, taller: () => 0, coordinators: [], servers: chain, chain, clients },
+    width: 360,
+    scale: 1,
+    taller: () => 0,
+    coordinators: [],
+    servers: chain,
+    chain,
+    clients,
   })
   let y = 0
   for (const name of chain) {
@@ -74,8 +86,13 @@ describe.each([1440, 1066, 906, 800])('%i pixels', (width) => {
   const names = (name: string, count: number) => Array.from({ length: count }, (_, i) => `${name}${i + 1}`)
   const servers = names('n', 5)
   const layout = layOut({
-    ...{ width, scale: 1, taller: () => 0, servers, chain: servers },
-    ...{ coordinators: names('k', 3), clients: names('client', 6) },
+    width,
+    scale: 1,
+    taller: () => 0,
+    servers,
+    chain: servers,
+    coordinators: names('k', 3),
+    clients: names('client', 6),
   })
 
   test('hold 5 replicas, 3 coordinators and 6 clients: no card lies on another, no message on a card', () => {

@@ -253,7 +253,8 @@ const OPEN_ALL = `(async (chapters) => {
 test('every chapter opens, with a scenario of each kind that it has', async () => {
   const page = await goTo('#')
   const chapters = CHAPTERS.map(({ id, number, scenarios }) => ({
-    ...{ id, number },
+    id,
+    number,
     kinds: scenarios.map(({ kind }) => kind),
   }))
   expect(await page.evaluate(`${OPEN_ALL}(${JSON.stringify(chapters)})`)).toEqual([])

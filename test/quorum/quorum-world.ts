@@ -31,8 +31,12 @@ export class Node {
     }
     this.name = self
     this.host = new QuorumHost({
-      ...{ ...options, lease, rng: new Rng(self.charCodeAt(1)), procedures: runProgram },
-      ...{ limits: { retainedBytesMax: 1 }, server: { ...server, clients } },
+      ...options,
+      lease,
+      rng: new Rng(self.charCodeAt(1)),
+      procedures: runProgram,
+      limits: { retainedBytesMax: 1 },
+      server: { ...server, clients },
     })
   }
 }

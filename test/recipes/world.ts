@@ -54,7 +54,7 @@ class Mortal {
       return { write: () => {}, destroy: () => {} }
     }
     const link = nodePlatformOver(null).dial(address, {
-      ...{ onConnect: () => events.onConnect() },
+      onConnect: () => events.onConnect(),
       onData: (chunk) => {
         if (this.#dead) return
         this.#countdown -= 1

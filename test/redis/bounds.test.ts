@@ -65,7 +65,9 @@ test('one address cannot take all connections', async () => {
 describe('connections that never log in', () => {
   const ann: Principal = { name: 'ann', member: false, grants: [grantFromText('admin:') as Grant] }
   const access: Access = {
-    ...{ initial: null, users: () => [ann], onChange: () => {} },
+    initial: null,
+    users: () => [ann],
+    onChange: () => {},
     login: async (_, password) => (password === 'right' ? ann : 'refused'),
   }
   const login = async ({ socket }: ReturnType<typeof dial>) => {

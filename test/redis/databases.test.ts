@@ -98,7 +98,13 @@ test('a proxy describes itself as redis-server does without cluster mode', async
   const real = await startRealRedis({ cluster: false })
   onTestFinished(() => real.stop())
   const requests = [
-    ...['READONLY', 'READWRITE', 'ASKING', 'CONFIG GET cluster-enabled', 'INFO cluster', 'ROLE', 'CLUSTER'],
+    'READONLY',
+    'READWRITE',
+    'ASKING',
+    'CONFIG GET cluster-enabled',
+    'INFO cluster',
+    'ROLE',
+    'CLUSTER',
     ...[
       'INFO',
       'SLOTS',

@@ -202,8 +202,15 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
   'a ziplist as a sorted set': [12, ...string(ziplist([LETTERS, [0xf3], [1, 98], [3, 51, 46, 53]]))],
   'a zipmap': [9, ...string([2, 1, 97, 2, 1, 98, 99, 0, 1, 98, 0, 0, 255])],
   'a sorted set with scores as text': [
-    ...[3, 3, ...string('a'), 3, ...Buffer.from('1.5')],
-    ...[...string('b'), 254, ...string('c'), 255],
+    3,
+    3,
+    ...string('a'),
+    3,
+    ...Buffer.from('1.5'),
+    ...string('b'),
+    254,
+    ...string('c'),
+    255,
   ],
 }
 
@@ -227,7 +234,11 @@ describe('payloads', () => {
     const changed = Buffer.from(good)
     changed[3] = (changed[3] ?? 0) ^ 1
     const payloads = [
-      ...[Buffer.alloc(0), good.subarray(0, 9), good.subarray(0, -1), good.subarray(1), changed],
+      Buffer.alloc(0),
+      good.subarray(0, 9),
+      good.subarray(0, -1),
+      good.subarray(1),
+      changed,
       sealed(good.subarray(0, 8)),
       ...[[0], [0, 40, 97], [2, 0], [4, 0], [99, 1], [5, 9, 1, 97, 0], [0, 0xc3, 3, 20, 0, 97, 98]].map(
         (dumped) => sealed(dumped),

@@ -14,8 +14,16 @@ beforeAll(async () => {
   solo = await startSoloServer({ native: { cluster: 'links', onProtocolError: () => {} } })
   await new Promise<void>((resolve) => busy.listen(0, '127.0.0.1', resolve))
   solo.server.learnServer({
-    ...{ server: asServerId('n2'), incarnation: asIncarnation(1), dataId: 'n2', holds: {}, draining: false },
-    ...{ host: '127.0.0.1', port: (busy.address() as AddressInfo).port, httpPort: 1, redisPort: 1, zone: '' },
+    server: asServerId('n2'),
+    incarnation: asIncarnation(1),
+    dataId: 'n2',
+    holds: {},
+    draining: false,
+    host: '127.0.0.1',
+    port: (busy.address() as AddressInfo).port,
+    httpPort: 1,
+    redisPort: 1,
+    zone: '',
   })
 })
 

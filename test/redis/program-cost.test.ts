@@ -111,7 +111,9 @@ test('a command with more arguments or findings than fit on the stack is refused
   const state: ProcedureState = {
     newest: (key) => (key === 'list' ? root : null),
     newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),
-    ...{ seq: asSeq(2), wallMs: asMillis(1), isRepeated: true },
+    seq: asSeq(2),
+    wallMs: asMillis(1),
+    isRepeated: true,
   }
   const run = (words: readonly string[]) => () => {
     const args = Args.of(words)

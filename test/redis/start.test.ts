@@ -21,8 +21,16 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
     sizeAtHead: () => null,
     scheduler: handScheduler().scheduler,
     openLane: () => ({ mayFollow: () => false, write: nothing }),
-    ...{ id: asServerId('n1'), view, startTurn: nothing, read: nothing, write: nothing, changes: nothing },
-    ...{ tellOthers: nothing, onTold: nothing, keyCount: () => null, committed: () => 0 },
+    id: asServerId('n1'),
+    view,
+    startTurn: nothing,
+    read: nothing,
+    write: nothing,
+    changes: nothing,
+    tellOthers: nothing,
+    onTold: nothing,
+    keyCount: () => null,
+    committed: () => 0,
   }
   const events = { onProtocolError: nothing, onBug: nothing }
   const listener = await openRedisListener({

@@ -22,14 +22,23 @@ test('a server without room refuses a chain, says so, and is no spare; with room
   const reports: ReplicaReport[] = []
   let freeBytes = 10 * MIB
   const server = await openDataServer({
-    ...{ id: asServerId('n4'), data, incarnation, clusterId: 'blue', clusterName: 'catenary' },
-    ...{ listen: { host: '127.0.0.1', port: 0 }, transport: 'tcp', fsync: 'never' },
-    ...{ logger: pino({ level: 'silent' }), onStorageFailed: () => {} },
+    id: asServerId('n4'),
+    data,
+    incarnation,
+    clusterId: 'blue',
+    clusterName: 'catenary',
+    listen: { host: '127.0.0.1', port: 0 },
+    transport: 'tcp',
+    fsync: 'never',
+    logger: pino({ level: 'silent' }),
+    onStorageFailed: () => {},
     disk: () => ({ freeBytes, reserveBytes: 64 * MIB }),
     onReport: (_, report) => reports.push(report),
   })
   const config = (epoch: number): ChainConfig => ({
-    ...{ chain: asChainId('c0'), epoch: asEpoch(epoch), slots: [[0, 16_383]] },
+    chain: asChainId('c0'),
+    epoch: asEpoch(epoch),
+    slots: [[0, 16_383]],
     members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
     joining: { server: asServerId('n4'), incarnation },
   })

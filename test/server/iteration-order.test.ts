@@ -60,30 +60,32 @@ async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
   )
   server.renewLease(Number.MAX_SAFE_INTEGER)
   server.learnServer({
-    ...{
-      server: n2,
-      incarnation: asIncarnation(1),
-      host: 'n2',
-      port: 1,
-      httpPort: 1,
-      zone: '',
-      dataId: 'n2',
-    },
-    ...{ holds: {}, draining: false },
+    server: n2,
+    incarnation: asIncarnation(1),
+    host: 'n2',
+    port: 1,
+    httpPort: 1,
+    zone: '',
+    dataId: 'n2',
+    holds: {},
+    draining: false,
   })
   await server.learnConfig({
-    ...{
-      chain: c0,
-      epoch: asEpoch(3),
-      members: [member(n1), member(n2)],
-      joining: null,
-      slots: [[0, 16383]],
-    },
+    chain: c0,
+    epoch: asEpoch(3),
+    members: [member(n1), member(n2)],
+    joining: null,
+    slots: [[0, 16383]],
   })
   const none = { epoch: asEpoch(0), seq: NO_SEQ }
   const message: ChainMessage = {
-    ...{ type: 'link-request', epoch: asEpoch(3), incarnation: asIncarnation(1), attempt: 1 },
-    ...{ last: none, commit: none, transfer: 0 },
+    type: 'link-request',
+    epoch: asEpoch(3),
+    incarnation: asIncarnation(1),
+    attempt: 1,
+    last: none,
+    commit: none,
+    transfer: 0,
   }
   server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
   const key = asKey('k')

@@ -17,7 +17,10 @@ async function start(options: Parameters<typeof startMemoryServers>[0]): Promise
 
 const put = (servers: MemoryServers, key: string, value: Uint8Array) =>
   servers.write(asKey(key), {
-    ...{ type: 'put', key: asKey(key), value, condition: null },
+    type: 'put',
+    key: asKey(key),
+    value,
+    condition: null,
     expiry: { type: 'set', atWallMs: asMillis(0) },
   })
 
@@ -30,7 +33,9 @@ test.each([
   ['to all members at once', { fanOutBytes: 1024 }],
 ])('24 chains of three servers take three of the largest values each, %s', async (_, options) => {
   const servers = await start({
-    ...{ servers: 3, chains: 24, ...options },
+    servers: 3,
+    chains: 24,
+    ...options,
     limits: {
       valueBytesMax: (8 * MIB) / SCALE,
       appendBytesMax: MIB / SCALE,

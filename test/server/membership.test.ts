@@ -40,9 +40,19 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     failStorage: () => {},
   }
   const membership = new Membership({
-    ...{ server, clusterId: CLUSTER.clusterId, coordinators, sessionTimeoutMs, touchLagMs: 0, memory },
+    server,
+    clusterId: CLUSTER.clusterId,
+    coordinators,
+    sessionTimeoutMs,
+    touchLagMs: 0,
+    memory,
     registration: {
-      ...{ server: server.id, host: '127.0.0.1', port: 1, httpPort: 0, zone: '', dataId: 'd' },
+      server: server.id,
+      host: '127.0.0.1',
+      port: 1,
+      httpPort: 0,
+      zone: '',
+      dataId: 'd',
     },
     nextIncarnation: () => asIncarnation(2),
     ports: { ...nodeControlPorts(logger), onBug: (error: unknown) => void bugs.push(error) },

@@ -9,7 +9,11 @@ test('a server that has no replica yet tells clients who has', async () => {
   const solo = await startSoloServer({ native: { cluster, onProtocolError: () => {} }, chains: 0 })
   const n2 = { server: asServerId('n2'), incarnation: asIncarnation(1), serving: true, leaving: false }
   await solo.server.learnConfig({
-    ...{ chain: asChainId('c0'), epoch: asEpoch(1), members: [n2], joining: null, slots: [[0, 16_383]] },
+    chain: asChainId('c0'),
+    epoch: asEpoch(1),
+    members: [n2],
+    joining: null,
+    slots: [[0, 16_383]],
   })
   try {
     const { host, port } = solo.server.address ?? { host: '', port: 0 }

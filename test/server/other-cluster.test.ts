@@ -49,15 +49,15 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
       events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },
     })
     solo.server.learnServer({
-      ...{
-        server: 'n2' as never,
-        incarnation: 1 as never,
-        host: '127.0.0.1',
-        port: 1,
-        httpPort: 0,
-        zone: '',
-      },
-      ...{ dataId: '', holds: {}, draining: false },
+      server: 'n2' as never,
+      incarnation: 1 as never,
+      host: '127.0.0.1',
+      port: 1,
+      httpPort: 0,
+      zone: '',
+      dataId: '',
+      holds: {},
+      draining: false,
     })
     peer.setAddress('n1', address())
     peer.send('n1', payload)

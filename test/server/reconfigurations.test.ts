@@ -10,7 +10,10 @@ const config = (epoch: number, servers: string): ChainConfig => ({
   chain,
   epoch: asEpoch(epoch),
   members: servers.split(' ').map((server) => ({
-    ...{ server: asServerId(server), incarnation: asIncarnation(1), serving: true, leaving: false },
+    server: asServerId(server),
+    incarnation: asIncarnation(1),
+    serving: true,
+    leaving: false,
   })),
   joining: null,
   slots: [],
@@ -27,7 +30,9 @@ function watched() {
   const stories = new Reconfigurations(self, log)
   const look = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
     stories.look({
-      ...{ chain, config: of, nowMs: asMillis(nowMs) },
+      chain,
+      config: of,
+      nowMs: asMillis(nowMs),
       log: { last: asSeq(last), commit: { epoch: of.epoch, seq: asSeq(commit) } },
     } as unknown as Replica)
   return { told, texts, stories, look }

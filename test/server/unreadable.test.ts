@@ -39,8 +39,13 @@ test('a server that cannot read its predecessor says of which chain and which en
   const position = { epoch: e1, seq: NO_SEQ }
   const append: ChainMessage = {
     type: 'append',
-    ...{ epoch: e1, attempt: 1, previous: position, entries: [entry(1), entry(2)] },
-    ...{ upstreamDurable: NO_SEQ, commit: NO_SEQ, sentAt: asMillis(1) },
+    epoch: e1,
+    attempt: 1,
+    previous: position,
+    entries: [entry(1), entry(2)],
+    upstreamDurable: NO_SEQ,
+    commit: NO_SEQ,
+    sentAt: asMillis(1),
   }
   const payload = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
   for (let i = 0; i < 2; i++)

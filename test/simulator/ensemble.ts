@@ -44,7 +44,9 @@ export class Ensemble extends World {
       const coordinator = new SimCoordinator({
         ...own,
         ...(joins ? { settings: { ...own.settings, joins } } : {}),
-        ...{ process: this.addProcess(name), network: this.network, members: joins ? [name] : first },
+        process: this.addProcess(name),
+        network: this.network,
+        members: joins ? [name] : first,
       })
       this.coordinators.set(name, coordinator)
     }

@@ -84,7 +84,9 @@ export async function startTestCluster(
     async connect(more = {}) {
       const { transport = 'tcp' } = options
       const client = await connect({
-        ...{ servers: cluster.clientServers, transport, timeoutMs: 20_000 },
+        servers: cluster.clientServers,
+        transport,
+        timeoutMs: 20_000,
         ...(secret !== null && transport === 'tcp' && memberCredentials(secret)),
         ...more,
       })

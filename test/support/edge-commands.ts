@@ -27,9 +27,15 @@ type Field = keyof typeof FIELDS
 type Numbers = Readonly<Record<Field, number>>
 
 const ORDINARY: Numbers = {
-  ...{ keyBytes: 12, valueBytes: 5, keysPerCommand: 3, amount: 3, version: 1 },
-  ...{ expiresAtMs: 4_000_000_000_000, durationMs: 1_000_000_000 },
-  ...{ dataBytes: 5, ttlMs: 1_000_000_000 },
+  keyBytes: 12,
+  valueBytes: 5,
+  keysPerCommand: 3,
+  amount: 3,
+  version: 1,
+  expiresAtMs: 4_000_000_000_000,
+  durationMs: 1_000_000_000,
+  dataBytes: 5,
+  ttlMs: 1_000_000_000,
 }
 
 interface Command {
@@ -172,7 +178,11 @@ const redis = (
 
 const REDIS: readonly Command[] = [
   redis(['keyBytes', 'valueBytes', 'expiresAtMs'], (n, keys) => [
-    ...['SET', keys.of(n.keyBytes), valueWith(n), 'PXAT', n.expiresAtMs],
+    'SET',
+    keys.of(n.keyBytes),
+    valueWith(n),
+    'PXAT',
+    n.expiresAtMs,
   ]),
   redis(['durationMs'], (n, keys) => ['SET', keys.of(n.keyBytes), valueWith(n), 'PX', n.durationMs]),
   redis(['keyBytes', 'valueBytes', 'durationMs'], (n, keys) => [
@@ -216,7 +226,9 @@ const GATEWAY: readonly Command[] = [
     expiresInMs: n.durationMs,
   })),
   gateway('cas', ['keyBytes', 'valueBytes', 'durationMs'], (n) => ({
-    ...{ expected: null, valueBase64: base64(n), expiresInMs: n.durationMs },
+    expected: null,
+    valueBase64: base64(n),
+    expiresInMs: n.durationMs,
   })),
   gateway('incr', ['keyBytes', 'amount'], (n) => ({ by: n.amount })),
   gateway('delete', ['keyBytes', 'version'], (n) => ({ ifVersion: n.version })),

@@ -43,7 +43,12 @@ export async function startMemoryServers(options: {
     const { limits = {}, fanOutBytes = null } = options
     const server = new DataServer(
       {
-        ...{ id, incarnation: INCARNATION, clusterId: 'memory', fsync: 'never', limits, fanOutBytes },
+        id,
+        incarnation: INCARNATION,
+        clusterId: 'memory',
+        fsync: 'never',
+        limits,
+        fanOutBytes,
         procedures: runProgram,
         onReport: () => {},
         onStorageFailed: onBug,
@@ -65,8 +70,15 @@ export async function startMemoryServers(options: {
   for (const server of servers)
     for (const id of ids)
       server.learnServer({
-        ...{ server: id, incarnation: INCARNATION, host: id, port: 1, httpPort: 1, zone: '', dataId: id },
-        ...{ holds: {}, draining: false },
+        server: id,
+        incarnation: INCARNATION,
+        host: id,
+        port: 1,
+        httpPort: 1,
+        zone: '',
+        dataId: id,
+        holds: {},
+        draining: false,
       })
   const configs = evenSlotRanges(options.chains).map((slots, i) => configOf(i, [slots], ids))
   for (const config of configs) for (const server of servers) await server.learnConfig(config)
@@ -84,7 +96,10 @@ export async function startMemoryServers(options: {
     })
   }
   return {
-    ...{ network, servers, broken, write },
+    network,
+    servers,
+    broken,
+    write,
     close: async () => {
       for (const server of servers) await server.stop()
     },
@@ -99,7 +114,10 @@ function configOf(
 ): ChainConfig {
   const first = number % ids.length
   const members = [...ids.slice(first), ...ids.slice(0, first)].map((server) => ({
-    ...{ server, incarnation: INCARNATION, serving: true, leaving: false },
+    server,
+    incarnation: INCARNATION,
+    serving: true,
+    leaving: false,
   }))
   return { chain: chainOf(number), epoch: asEpoch(1), members, joining: null, slots }
 }

@@ -185,7 +185,8 @@ export async function startPatroni(options: {
     mkdirSync(home)
     const file = join(home, 'patroni.yml')
     const configuration = {
-      ...{ scope: SCOPE, name },
+      scope: SCOPE,
+      name,
       restapi: { listen: `${HOST}:${rest}`, connect_address: `${HOST}:${restCable.port}` },
       zookeeper: {
         hosts: coordinators.map(({ port }) => `${HOST}:${port}`),
@@ -197,8 +198,11 @@ export async function startPatroni(options: {
         initdb: [{ encoding: 'UTF8' }, 'data-checksums', { locale: 'C' }],
       },
       postgresql: {
-        ...{ listen: `${HOST}:${postgres}`, connect_address: `${HOST}:${postgresCable.port}` },
-        ...{ data_dir: data, bin_dir: binaries(), pgpass: join(home, 'pgpass') },
+        listen: `${HOST}:${postgres}`,
+        connect_address: `${HOST}:${postgresCable.port}`,
+        data_dir: data,
+        bin_dir: binaries(),
+        pgpass: join(home, 'pgpass'),
         authentication: {
           superuser: { username: 'postgres', password: PASSWORD },
           replication: { username: 'replicator', password: PASSWORD },

@@ -186,7 +186,11 @@ async function listenOverTcp(
   { cluster, proof, onProtocolError }: NonNullable<SoloOptions['native']>,
 ): Promise<void> {
   const transport = await openTcp({
-    ...{ self: server.id, cluster, host: '127.0.0.1', port: 0, ...proof },
+    self: server.id,
+    cluster,
+    host: '127.0.0.1',
+    port: 0,
+    ...proof,
     events: {
       onPayload: server.incoming.onPayload,
       onDown: (peer) => server.onDown(peer),

@@ -30,38 +30,44 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
     },
   })
   const http = await openHttpListener({
-    ...{
-      host: HOST,
-      port: 0,
-      status: () => solo.server.status(),
-      unhealthy: () => null,
-      unready: () => null,
-    },
+    host: HOST,
+    port: 0,
+    status: () => solo.server.status(),
+    unhealthy: () => null,
+    unready: () => null,
     metrics: async () => ({ contentType: 'text/plain', text: () => Promise.resolve('') }),
   })
   const directory = fs.mkdtempSync(join(tmpdir(), 'catenary-fuzz-'))
   const data = openDataDirectory({ path: join(directory, COORDINATOR), kind: 'coordinator', id: COORDINATOR })
   const member = await startCoordinator({
-    ...{ id: COORDINATOR, clusterName: CLUSTER, data, fsync: 'never', ...(proof !== null && { proof }) },
+    id: COORDINATOR,
+    clusterName: CLUSTER,
+    data,
+    fsync: 'never',
+    ...(proof !== null && { proof }),
     members: [{ id: COORDINATOR, host: HOST, peerPort: 0, clientPort: 0 }],
-    ...{ maxSessionTimeoutMs: SESSION_TIMEOUT_MS, fourLetterWords: ['*'] },
+    maxSessionTimeoutMs: SESSION_TIMEOUT_MS,
+    fourLetterWords: ['*'],
     logger: pino({ level: 'warn' }, { write: (line) => reasons.addLine(COORDINATOR, line) }),
     onFailure: (error) => failures.push(error),
   })
   const port = solo.server.address?.port ?? 0
   const ports = {
-    ...{ native: port, peer: member.peerAddress?.port ?? 0, http: http.port, redis: solo.listener.port },
+    native: port,
+    peer: member.peerAddress?.port ?? 0,
+    http: http.port,
+    redis: solo.listener.port,
     zookeeper: member.clientAddress.port,
   }
   return {
-    ...{
-      cluster: CLUSTER,
-      servers: [solo.server.id],
-      coordinator: COORDINATOR,
-      saysAll: true,
-    },
+    cluster: CLUSTER,
+    servers: [solo.server.id],
+    coordinator: COORDINATOR,
+    saysAll: true,
     credentials: proof?.credentials ?? null,
-    ...{ port: (listener) => ports[listener], addresses: [`${HOST}:${port}`], reasons },
+    port: (listener) => ports[listener],
+    addresses: [`${HOST}:${port}`],
+    reasons,
     look: () => {
       const [bug] = [...solo.bugs, ...failures]
       if (bug !== undefined) throw new FuzzError(`a server failed: ${bug}`, { cause: bug })

@@ -102,8 +102,13 @@ describe('figures', () => {
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
     const [kill, whole] = faultFigures(all, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({
-      ...{ kind: 'kill', count: 1, ok: 1, failed: 0, indefinite: 1 },
-      ...{ readStallMs: 8, writeStallMs: 5 },
+      kind: 'kill',
+      count: 1,
+      ok: 1,
+      failed: 0,
+      indefinite: 1,
+      readStallMs: 8,
+      writeStallMs: 5,
     })
     expect(whole).toMatchObject({ kind: 'all', count: 1, ok: 3, indefinite: 1 })
   })

@@ -202,7 +202,10 @@ describe('who does not is refused', () => {
       const ears = { false: new Ear(), client: new Ear() }
       const impostor = await listen('n1', ears.false, { gate })
       const transport = openTcpDial({
-        ...{ self: 'client-1', cluster: 'test', events: ears.client, credentials: ANNS },
+        self: 'client-1',
+        cluster: 'test',
+        events: ears.client,
+        credentials: ANNS,
       })
       open.push(transport)
       transport.setAddress('n1', impostor.address)

@@ -48,7 +48,12 @@ async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTranspor
   const secure = tls === null ? null : new NodeTls(tls, log)
   if (secure !== null) open.push(secure)
   const transport = await openTcp({
-    ...{ self: 'n1', cluster: 'test', host: '127.0.0.1', port: 0, events: ear, secure },
+    self: 'n1',
+    cluster: 'test',
+    host: '127.0.0.1',
+    port: 0,
+    events: ear,
+    secure,
   })
   open.push(transport)
   return Object.assign(transport, { tls: secure })

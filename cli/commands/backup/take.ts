@@ -95,7 +95,8 @@ async function take(
   // The incomplete file is removed when the process ends.
   interrupted().then(exitAfter)
   return takeBackup(targetOf(args.path, new Date()), look, {
-    ...{ ...access, znodes },
+    ...access,
+    znodes,
     told: {
       onKeys: (count) => progress.addRecords(count),
       onTrouble: (text) => note(`catenary: ${text}; trying again`),

@@ -52,7 +52,9 @@ export const createZnodeCommand = command({
     return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
       if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
       const created = await client.create(path, args.data ?? null, {
-        ...{ sequential, ephemeral, container },
+        sequential,
+        ephemeral,
+        container,
         ...more,
       })
       if (args.json) sayJson({ path: created })

@@ -91,8 +91,12 @@ export class ZooKeeperDriver implements Driver {
 /** The first packet of a connection that asks for a session of its own. */
 export const newSessionRequest = (timeoutMs: number): Uint8Array =>
   encodeConnectRequest({
-    ...{ protocolVersion: 0, lastZxidSeen: 0, timeoutMs, readOnly: false },
-    ...{ sessionId: 0n, password: new Uint8Array(16) },
+    protocolVersion: 0,
+    lastZxidSeen: 0,
+    timeoutMs,
+    readOnly: false,
+    sessionId: 0n,
+    password: new Uint8Array(16),
   })
 
 const PLAIN = /^[\w:=@+-]+$/

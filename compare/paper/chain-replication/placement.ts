@@ -109,8 +109,12 @@ export function cr7(options: FigureOptions): readonly Figure[] {
         name: placement,
         ours: sizes.flatMap((servers): Points => {
           const hours = hoursToUnavailable({
-            ...{ placement, servers, replicas, seed: 7 },
-            ...{ failuresMax, lossesMax },
+            placement,
+            servers,
+            replicas,
+            seed: 7,
+            failuresMax,
+            lossesMax,
           })
           return hours === null ? [] : [[servers, Number((hours / 24).toPrecision(3))]]
         }),

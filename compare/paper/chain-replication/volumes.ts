@@ -40,7 +40,8 @@ function measureMix({ world, service }: Volumes, updateShare: number, seconds: n
   const { scheduler, rng } = world
   const meter = Meter.measure(scheduler, { warmUpUs: S, measureUs: seconds * S }, (made) =>
     closedMix({ scheduler, rng: rng.fork(`mix ${updateShare}`) }, service, made, {
-      ...{ clients: CLIENTS, updateShare },
+      clients: CLIENTS,
+      updateShare,
     }),
   )
   world.scheduler.runFor(2 * S) // requests on their way end before the next mix begins

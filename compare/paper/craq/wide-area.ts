@@ -29,7 +29,9 @@ function measure(
   const rng = world.rng.fork('near readers')
   return Meter.measure(world.scheduler, { warmUpUs: 1e6, measureUs: (quick ? 4 : 15) * 1e6 }, (meter) => {
     closedReads(world, meter, {
-      ...{ readers, outstanding: load.count, thinkUs: 10_000 },
+      readers,
+      outstanding: load.count,
+      thinkUs: 10_000,
       pick: (config) =>
         readers === 'tail'
           ? (tailOf(config)?.server ?? null)

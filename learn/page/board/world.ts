@@ -61,8 +61,15 @@ function shapeOf(options: BoardOptions): Partial<ClusterShape> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
   const { sessionTimeoutMs, snapshotEntries } = options
   return {
-    ...{ coordinators, servers, chains, replicationFactor, clients, durability, replication },
-    ...{ sessionTimeoutMs, snapshotEntries },
+    coordinators,
+    servers,
+    chains,
+    replicationFactor,
+    clients,
+    durability,
+    replication,
+    sessionTimeoutMs,
+    snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],
     plainClients: options.exactlyOnce ? 0 : 1,

@@ -27,7 +27,10 @@ export function decodeStills({ conditions, stops }: RaceScenario, text: string):
       })
       .sort((a, b) => a.atMs - b.atMs)
     return views.map((view, i) => ({
-      ...{ protocol, conditions, record: { answers }, recordedMs: stops[i]?.atMs ?? -1 },
+      protocol,
+      conditions,
+      record: { answers },
+      recordedMs: stops[i]?.atMs ?? -1,
       trafficAt: () => view,
       viewAt: () => view,
     }))

@@ -256,7 +256,10 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
     const self = ids[root]
     if (self === undefined) throw new RangeError(`there is no server ${root}`)
     super({
-      ...{ chain: chains?.[root] ?? CHAIN, self, limits, store: new ForgetfulStore() },
+      chain: chains?.[root] ?? CHAIN,
+      self,
+      limits,
+      store: new ForgetfulStore(),
       core: (given) => {
         const replica = createReplica(given)
         return { replica, step: (event, out) => stepWithout(broken, replica, deepFreeze(event), out) }

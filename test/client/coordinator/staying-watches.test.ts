@@ -40,9 +40,14 @@ test('calls back again and again, each callback once for an event', async () => 
   await expect
     .poll(() => events)
     .toEqual([
-      ...['created /p', 'created /p', 'created /p'], // three callbacks
-      ...['data-changed /p', 'data-changed /p', 'data-changed /p'],
-      ...['created /p/below', 'created /p/below'],
+      'created /p',
+      'created /p',
+      'created /p', // three callbacks
+      'data-changed /p',
+      'data-changed /p',
+      'data-changed /p',
+      'created /p/below',
+      'created /p/below',
       'children-changed /p',
       'created /pp',
     ])

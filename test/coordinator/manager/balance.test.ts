@@ -35,7 +35,8 @@ function crookedWorld(seed: number): World {
   const rng = new Rng(seed)
   const serverCount = 3 + rng.below(5)
   const world = new World({
-    ...{ seed, serverCount },
+    seed,
+    serverCount,
     chainCount: 1 + rng.below(8),
     replicationFactor: 1 + rng.below(3),
   })

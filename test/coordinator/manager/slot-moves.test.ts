@@ -22,16 +22,26 @@ const MOVE: SlotMove = { number: 1, from: C0, to: C1, slots: [[0, 99]] }
 const ORDER: SlotOrder = { name: 'order-1', to: C1, slots: [[0, 99]] }
 
 const chain = (id: typeof C0, slots: readonly SlotRange[], more: Partial<ChainConfig> = {}): ChainConfig => ({
-  ...{ chain: id, epoch: asEpoch(5), joining: null, slots },
+  chain: id,
+  epoch: asEpoch(5),
+  joining: null,
+  slots,
   members: ['n1', 'n2'].map((server) => ({
-    ...{ server: asServerId(server), incarnation: asIncarnation(1), serving: true, leaving: false },
+    server: asServerId(server),
+    incarnation: asIncarnation(1),
+    serving: true,
+    leaving: false,
   })),
   ...more,
 })
 
 const took = (server: string, epoch: number): ReplicaReport => ({
-  ...{ server: asServerId(server), incarnation: asIncarnation(1), epoch: asEpoch(5) },
-  ...{ state: 'member', suspects: null, took: { move: 1, epoch: asEpoch(epoch) } },
+  server: asServerId(server),
+  incarnation: asIncarnation(1),
+  epoch: asEpoch(5),
+  state: 'member',
+  suspects: null,
+  took: { move: 1, epoch: asEpoch(epoch) },
 })
 
 function viewOf(
@@ -49,19 +59,29 @@ function viewOf(
   } = {},
 ): ManagerView {
   const server = (id: string) => ({
-    ...{ server: asServerId(id), incarnation: asIncarnation(1), host: 'h', port: 1, httpPort: 1, zone: '' },
-    ...{ dataId: id, holds: {}, draining: false, movesSlots: !(old && id === 'n2') },
+    server: asServerId(id),
+    incarnation: asIncarnation(1),
+    host: 'h',
+    port: 1,
+    httpPort: 1,
+    zone: '',
+    dataId: id,
+    holds: {},
+    draining: false,
+    movesSlots: !(old && id === 'n2'),
   })
   return {
-    ...{
-      nowMs: asMillis(100_000),
-      electedAtMs: asMillis(0),
-      drains: new Map(),
-      orders: NO_ORDERS,
-      silent: new Set(),
-    },
+    nowMs: asMillis(100_000),
+    electedAtMs: asMillis(0),
+    drains: new Map(),
+    orders: NO_ORDERS,
+    silent: new Set(),
     options: {
-      ...{ clusterId: 'x', chainCount: 2, replicationFactor: 2, durability: 'sync', replication: 'craq' },
+      clusterId: 'x',
+      chainCount: 2,
+      replicationFactor: 2,
+      durability: 'sync',
+      replication: 'craq',
       sessionTimeoutMs: 2000,
     },
     servers: new Map(['n1', 'n2'].map((id) => [asServerId(id), server(id)])),
@@ -116,7 +136,8 @@ describe('moves of slots', () => {
     const planWith = (...reports: ReplicaReport[]) =>
       plan(
         viewOf([chain(C0, [[100, 8191]]), chain(C1, [[0, 99], HIGH], moved)], {
-          ...{ orders: [ORDER, next], reports },
+          orders: [ORDER, next],
+          reports,
         }),
       )
     const { proposals, doneOrders } = planWith(took('n1', 5), took('n2', 5))
@@ -162,14 +183,16 @@ describe('moves of slots', () => {
     const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)] as const
     const view = viewOf(configs)
     const write = (config: ChainConfig, slots: readonly SlotRange[]) => ({
-      ...{ chain: config.chain, expectedVersion: 7 },
+      chain: config.chain,
+      expectedVersion: 7,
       config: { ...config, epoch: asEpoch(6), slots },
     })
     const refuses = (slots: readonly SlotRange[], others: readonly SlotRange[] | null) => () =>
       checkProposal(view, {
         ...write(configs[0], slots),
         ...(others !== null && { pair: write(configs[1], others) }),
-        ...{ step: 'end-move', reason: 'a test' },
+        step: 'end-move',
+        reason: 'a test',
       })
     expect(refuses([[100, 8191]], [HIGH])).toThrow(InvariantViolation)
     expect(refuses([LOW], [[0, 99], HIGH])).toThrow(InvariantViolation)

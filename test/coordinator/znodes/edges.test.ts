@@ -29,8 +29,16 @@ const EDGES: { readonly [Type in Scalar]: readonly unknown[] } = {
 }
 
 const ORDINARY: Readonly<Record<string, unknown>> = {
-  ...{ path: '/a', data: null, acl: ACL, flags: 0, ttlMs: 1000n, version: -1, currentConfigId: -1 },
-  ...{ joining: '', leaving: '', newMembers: '' },
+  path: '/a',
+  data: null,
+  acl: ACL,
+  flags: 0,
+  ttlMs: 1000n,
+  version: -1,
+  currentConfigId: -1,
+  joining: '',
+  leaving: '',
+  newMembers: '',
 }
 
 const edgesOf = (type: FieldType): readonly unknown[] => {

@@ -44,7 +44,9 @@ const ascii = (text: string) => Uint8Array.from(text, (character) => character.c
 const largeGets = encodeFrame(
   encodeClientBatch(
     Array.from({ length: ASKED_AT_ONCE }, (_, call) => ({
-      ...{ type: 'read', call, chain: asChainId('c0') },
+      type: 'read',
+      call,
+      chain: asChainId('c0'),
       command: { type: 'get', keys: [asKey(LARGE_KEY)] },
       options: { consistency: { type: 'strong' }, atLeast: asSeq(0) },
     })),
@@ -77,8 +79,12 @@ const msgpackBomb = (): Uint8Array => {
 const nothings = manyNothings()
 const arrays = msgpackBomb()
 const sessionRequest = encodeConnectRequest({
-  ...{ protocolVersion: 0, lastZxidSeen: 0, timeoutMs: 10_000, sessionId: 0n },
-  ...{ password: new Uint8Array(16), readOnly: false },
+  protocolVersion: 0,
+  lastZxidSeen: 0,
+  timeoutMs: 10_000,
+  sessionId: 0n,
+  password: new Uint8Array(16),
+  readOnly: false,
 })
 const begunPacket = joined(sessionRequest, begunFrame(0xf0000, 0xe0000))
 const begunSet = joined(ascii('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n'), new Uint8Array(8 * MIB - 10))
@@ -89,11 +95,16 @@ const statusRequest = ascii('GET /status HTTP/1.1\r\nHost: x\r\n')
 export const SCENARIOS: readonly Scenario[] = [
   ...(['native', 'peer'] as const).flatMap((port): Scenario[] => [
     {
-      ...{ port, what: '2000 hellos, a byte a second', count: 2000 },
+      port,
+      what: '2000 hellos, a byte a second',
+      count: 2000,
       trickle: { bytes: named(0), seconds: 8 },
     },
     {
-      ...{ port, what: '120 frames of 64 MiB, 16 MiB of each sent', count: 120, gapMs: 20 },
+      port,
+      what: '120 frames of 64 MiB, 16 MiB of each sent',
+      count: 120,
+      gapMs: 20,
       says: (n) => [
         named(n),
         begunFrame(64 * MIB, 0),
@@ -101,49 +112,81 @@ export const SCENARIOS: readonly Scenario[] = [
       ],
     },
     {
-      ...{ port, what: '4000 connections that say hello and no more', count: 4000 },
+      port,
+      what: '4000 connections that say hello and no more',
+      count: 4000,
       says: (n) => [named(n)],
     },
   ]),
   {
-    ...{ port: 'native', what: '60 clients ask for 64 MiB each and never read', count: 60, isDeaf: true },
-    ...{ says: (n) => [named(n), largeGets], gapMs: 20 },
+    port: 'native',
+    what: '60 clients ask for 64 MiB each and never read',
+    count: 60,
+    isDeaf: true,
+    says: (n) => [named(n), largeGets],
+    gapMs: 20,
   },
   {
-    ...{ port: 'native', what: '10 payloads of a million keys of no length each', count: 10 },
+    port: 'native',
+    what: '10 payloads of a million keys of no length each',
+    count: 10,
     says: (n) => [named(n), nothings],
   },
   {
-    ...{ port: 'native', what: '20 payloads that ask 16,384 times for the status', count: 20, isDeaf: true },
-    ...{ says: (n) => [named(n), statusRequests], stayMs: 5000 },
+    port: 'native',
+    what: '20 payloads that ask 16,384 times for the status',
+    count: 20,
+    isDeaf: true,
+    says: (n) => [named(n), statusRequests],
+    stayMs: 5000,
   },
   {
-    ...{ port: 'peer', what: '1000 payloads of arrays that claim 256 MiB each', count: 1000 },
+    port: 'peer',
+    what: '1000 payloads of arrays that claim 256 MiB each',
+    count: 1000,
     says: (n) => [named(n), arrays],
   },
   {
-    ...{ port: 'zookeeper', what: '2000 greetings, a byte a second', count: 2000 },
+    port: 'zookeeper',
+    what: '2000 greetings, a byte a second',
+    count: 2000,
     trickle: { bytes: new Uint8Array(44), seconds: 14 },
   },
   {
-    ...{ port: 'zookeeper', what: '2000 packets of 1 MiB, all but the end sent', count: 2000 },
-    ...{ says: () => [begunPacket], stayMs: 5000 },
+    port: 'zookeeper',
+    what: '2000 packets of 1 MiB, all but the end sent',
+    count: 2000,
+    says: () => [begunPacket],
+    stayMs: 5000,
   },
   { port: 'redis', what: '4000 connections that say nothing', count: 4000 },
   {
-    ...{ port: 'redis', what: '120 requests of 8 MiB, all but the end sent', count: 120 },
-    ...{ says: () => [begunSet], gapMs: 20 },
+    port: 'redis',
+    what: '120 requests of 8 MiB, all but the end sent',
+    count: 120,
+    says: () => [begunSet],
+    gapMs: 20,
   },
   {
-    ...{ port: 'redis', what: '200 clients ask for 160 MiB each and never read', count: 200, isDeaf: true },
-    ...{ says: () => [manyGets], gapMs: 10 },
+    port: 'redis',
+    what: '200 clients ask for 160 MiB each and never read',
+    count: 200,
+    isDeaf: true,
+    says: () => [manyGets],
+    gapMs: 10,
   },
   {
-    ...{ port: 'http', what: '500 requests, a byte a second', count: 500 },
+    port: 'http',
+    what: '500 requests, a byte a second',
+    count: 500,
     trickle: { bytes: statusRequest, seconds: 12 },
   },
   {
-    ...{ port: 'http', what: '100 clients ask 2000 times for the metrics and never read', count: 100 },
-    ...{ isDeaf: true, says: () => [manyMetrics], stayMs: 5000 },
+    port: 'http',
+    what: '100 clients ask 2000 times for the metrics and never read',
+    count: 100,
+    isDeaf: true,
+    says: () => [manyMetrics],
+    stayMs: 5000,
   },
 ]

@@ -212,10 +212,17 @@ export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(
     }),
   }),
   fc.record({
-    ...{ type: kind('changes'), call, chain },
+    type: kind('changes'),
+    call,
+    chain,
     command: fc.record({
-      ...{ type: kind('changes'), prefix: key, after: orNull(position), limit: count, waitMs: millis },
-      ...{ heedsMoves: fc.constant(true), lastMove: count },
+      type: kind('changes'),
+      prefix: key,
+      after: orNull(position),
+      limit: count,
+      waitMs: millis,
+      heedsMoves: fc.constant(true),
+      lastMove: count,
     }),
   }),
   fc.record({
@@ -359,8 +366,14 @@ const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
   fc.record({ type: kind('slots-unwritten'), epoch, query: count }),
   fc.record({ type: kind('slots-request'), epoch, chain, question: count, move: count, ...movedUpTo }),
   fc.record({
-    ...{ type: kind('slots-page'), epoch, askedIn: epoch, question: count, ...movedUpTo },
-    ...{ isLast: fc.boolean(), version: seq, items: listOf(fc.record({ ...written, version: seq })) },
+    type: kind('slots-page'),
+    epoch,
+    askedIn: epoch,
+    question: count,
+    ...movedUpTo,
+    isLast: fc.boolean(),
+    version: seq,
+    items: listOf(fc.record({ ...written, version: seq })),
   }),
 )
 

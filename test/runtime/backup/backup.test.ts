@@ -46,14 +46,27 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
   const listen = { host: '127.0.0.1', port: 0 }
   const id = asServerId('n1')
   const server = await openDataServer({
-    ...{ id, data, incarnation, clusterId, listen, logger, clusterName: 'catenary' },
-    ...{ fsync: 'never', transport: 'tcp', onReport: () => {}, onStorageFailed: () => {} },
+    id,
+    data,
+    incarnation,
+    clusterId,
+    listen,
+    logger,
+    clusterName: 'catenary',
+    fsync: 'never',
+    transport: 'tcp',
+    onReport: () => {},
+    onStorageFailed: () => {},
     procedures: runProgram,
   })
   const member = { server: id, incarnation, serving: true, leaving: false }
   const configs = evenSlotRanges(chains).map(
     (slots, i): ChainConfig => ({
-      ...{ chain: asChainId(`c${i}`), epoch: asEpoch(1), members: [member], joining: null, slots: [slots] },
+      chain: asChainId(`c${i}`),
+      epoch: asEpoch(1),
+      members: [member],
+      joining: null,
+      slots: [slots],
     }),
   )
   const port = server.address?.port ?? 0
@@ -66,8 +79,16 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     routes: { '/backup': backupRoute({ server, clusterId, logger }) },
   })
   const registration = {
-    ...{ server: id, incarnation, host: '127.0.0.1', port, httpPort: http.port, redisPort: 0 },
-    ...{ zone: '', dataId: data.dataId, holds: {}, draining: false },
+    server: id,
+    incarnation,
+    host: '127.0.0.1',
+    port,
+    httpPort: http.port,
+    redisPort: 0,
+    zone: '',
+    dataId: data.dataId,
+    holds: {},
+    draining: false,
   }
   server.learnServer(registration)
   server.view.learnServer(registration)
@@ -361,7 +382,10 @@ test('collections come back as they were, in a cluster with other data, other se
 test('fields that a dead hash has left are not restored, nor those of an older hash of the same key', () => {
   const [key, value, version] = [asKey('h'), Buffer.from('v'), asSeq(9)]
   const item = (of: string, expiresAtWallMs = 0) => ({
-    ...{ key: asKey(of), value, version, expiresAtWallMs: asMillis(expiresAtWallMs) },
+    key: asKey(of),
+    value,
+    version,
+    expiresAtWallMs: asMillis(expiresAtWallMs),
   })
   const field = (born: number, name: string) => item(`${partsOf(key, asSeq(born))}${MEMBERS.hash}1234${name}`)
   const hashes = new SavedCollections()
@@ -370,7 +394,10 @@ test('fields that a dead hash has left are not restored, nor those of an older h
   )
   expect([...records, ...hashes.end()]).toEqual([
     {
-      ...{ key: Buffer.from('h'), type: 'hash', more: false, expiresAt: null },
+      key: Buffer.from('h'),
+      type: 'hash',
+      more: false,
+      expiresAt: null,
       members: [
         [Buffer.from('a'), value],
         [Buffer.from('b'), value],

@@ -70,8 +70,12 @@ test('a reason not to be well is told with 503', async () => {
 
 test('who keeps all connections open does not keep out who asks and goes', async () => {
   const small = await openHttpListener({
-    ...{ host: '127.0.0.1', port: 0, connectionsMax: 4, status: () => ({}) },
-    ...{ unhealthy: () => null, unready: () => null },
+    host: '127.0.0.1',
+    port: 0,
+    connectionsMax: 4,
+    status: () => ({}),
+    unhealthy: () => null,
+    unready: () => null,
     metrics: async () => ({ contentType: 'text/plain', text: () => new Promise<string>(() => {}) }),
   })
   // One address may have half of the connections: this one, whose answer takes its time, and one more.

@@ -32,7 +32,10 @@ const clients: Client[] = []
 
 beforeAll(async () => {
   cluster = await startInProcessCluster({
-    ...{ directory: authority.directory, secret: null, tls: files(MEMBER), logger: silent },
+    directory: authority.directory,
+    secret: null,
+    tls: files(MEMBER),
+    logger: silent,
   })
   operator = session(MEMBER)
   const grants = [{ role: 'write', prefix: asKey('users/') } as const]
@@ -95,7 +98,10 @@ test('http listeners', async () => {
 test('the Redis listener; a user who is removed loses his connection', async () => {
   const redis = async (who: Certificate) => {
     const client = new Redis(cluster.ports.redis, HOST, {
-      ...{ tls: as(who), retryStrategy: () => null, lazyConnect: true, enableReadyCheck: false },
+      tls: as(who),
+      retryStrategy: () => null,
+      lazyConnect: true,
+      enableReadyCheck: false,
     })
     client.on('error', () => {}) // whoever asks hears of it
     await client.connect()

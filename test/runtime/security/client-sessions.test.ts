@@ -74,7 +74,9 @@ class Intruder {
   static async open(user: string): Promise<Intruder> {
     const intruder = new Intruder()
     const transport = await openClientTransport({
-      ...{ transport: 'tcp', self: `client-${user}-${closing.length}`, cluster },
+      transport: 'tcp',
+      self: `client-${user}-${closing.length}`,
+      cluster,
       credentials: { user, password },
       events: {
         onPayload: (_, payload) => {
@@ -169,7 +171,13 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
   const [onProtocolError, onBug] = [() => {}, () => {}]
   const listener = await openRedisListener({
     programs: host,
-    ...{ store, host: '127.0.0.1', port: 0, proxies: true, version: 'test', onProtocolError, onBug },
+    store,
+    host: '127.0.0.1',
+    port: 0,
+    proxies: true,
+    version: 'test',
+    onProtocolError,
+    onBug,
   })
   const redis = new Redis(listener.port, '127.0.0.1')
   closing.push(

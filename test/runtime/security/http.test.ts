@@ -10,7 +10,8 @@ let listener: HttpListener
 
 beforeAll(async () => {
   listener = await openHttpListener({
-    ...{ host: '127.0.0.1', port: 0 },
+    host: '127.0.0.1',
+    port: 0,
     status: () => ({ all: 'well' }),
     unhealthy: () => null,
     unready: () => null,

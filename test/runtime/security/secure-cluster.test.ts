@@ -52,7 +52,10 @@ beforeAll(async () => {
   writeFileSync(join(directory, 'secret'), `${SECRET}\n`, { mode: 0o600 })
   secret = readSecretFile(join(directory, 'secret'))
   cluster = await startInProcessCluster({
-    ...{ directory, secret, tls: { ...member, ca: authority.cert, mutual: true }, logger },
+    directory,
+    secret,
+    tls: { ...member, ca: authority.cert, mutual: true },
+    logger,
   })
   ports = cluster.ports
   operator = coordinator({ servers: `${HOST}:${ports.client}`, tls, ...treeAccess(secret) })
@@ -98,7 +101,11 @@ test('the native listener, by a password under TLS', async () => {
 
 test('the Redis listener, for ioredis and redis-cli', async () => {
   const client = new Redis(ports.redis, HOST, {
-    ...{ tls, username: 'ann', password: PASSWORD, retryStrategy: () => null, lazyConnect: true },
+    tls,
+    username: 'ann',
+    password: PASSWORD,
+    retryStrategy: () => null,
+    lazyConnect: true,
   })
   await client.connect()
   await client.set('greeting', 'x'.repeat(300_000))
@@ -129,12 +136,12 @@ test('who has no secret may not change the ensemble, although at the same machin
 
 test('catenary health sees every process, and how long its certificate lasts', async () => {
   const args = {
-    ...{
-      coordinator: `${HOST}:${ports.client}`,
-      timeout: '20s',
-      'secret-file': join(authority.directory, 'secret'),
-    },
-    ...{ 'tls-ca': authority.cert, 'tls-cert': member.cert, 'tls-key': member.key },
+    coordinator: `${HOST}:${ports.client}`,
+    timeout: '20s',
+    'secret-file': join(authority.directory, 'secret'),
+    'tls-ca': authority.cert,
+    'tls-cert': member.cert,
+    'tls-key': member.key,
   }
   const servers = [`${HOST}:${ports.native}`]
   const client = await connect({ servers, cluster: 'test', user: 'ann', password: PASSWORD, tls })

@@ -116,7 +116,10 @@ describe('the tree of a cluster with a secret', () => {
     const next = { coordinatorPassword: 'from-the-next' }
     said.length = 0
     const manager = startManager({
-      ...{ coordinator: servers, name: 'next', options: OPTIONS, logger },
+      coordinator: servers,
+      name: 'next',
+      options: OPTIONS,
+      logger,
       access: treeAccess(next, SECRET),
     })
     await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
@@ -124,7 +127,10 @@ describe('the tree of a cluster with a secret', () => {
     const [old, heir] = [session(treeAccess(SECRET)), session(treeAccess(next, SECRET))]
     expect(await codeOf(old.getData('/catenary/cluster'))).toBe('NO_AUTH')
     const back = startManager({
-      ...{ coordinator: servers, name: 'back', options: OPTIONS, logger: silent },
+      coordinator: servers,
+      name: 'back',
+      options: OPTIONS,
+      logger: silent,
       access: treeAccess(SECRET, next),
     })
     await eventually(

@@ -35,8 +35,15 @@ export async function openPlace(
   const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
   const recorded = scenario === state.scenario && !runner.loading ? runner.told : null
   page.set({
-    ...{ chapter: chapter.id, scenario, quiz, picture: stop, changes },
-    ...{ pinned: null, chain: null, client: 'client-1', route: { type: 'board' } },
+    chapter: chapter.id,
+    scenario,
+    quiz,
+    picture: stop,
+    changes,
+    pinned: null,
+    chain: null,
+    client: 'client-1',
+    route: { type: 'board' },
     revealed: quiz === 'answer' ? new Set([...state.revealed, chapter.id]) : state.revealed,
   })
   runner.dismiss()

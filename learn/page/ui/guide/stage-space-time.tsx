@@ -38,7 +38,12 @@ export function StageSpaceTime(props: {
   useLayoutEffect(() => {
     if (root.current === null || width === 0) return
     const picture: Picture = {
-      ...{ width, height, span, marks: [], routine: true, culprits: new Set() },
+      width,
+      height,
+      span,
+      marks: [],
+      routine: true,
+      culprits: new Set(),
       rows: nodes.map(rowOf),
       arrows: arrows.filter(({ sentMs }) => sentMs >= span.fromMs - 1),
       nowMs: at + FLIGHT,
@@ -78,7 +83,11 @@ function arrowsOf(frames: readonly StageFrame[]): readonly ArrowView[] {
       const sentMs = step + (turns[i] ?? 0) * flight
       return {
         id: step * 1000 + i,
-        ...{ from, to, label, kind: label, plane: planeOf(nodes, from, to) },
+        from,
+        to,
+        label,
+        kind: label,
+        plane: planeOf(nodes, from, to),
         sentMs,
         receivedMs: sentMs + flight,
         lost: isLost,

@@ -151,7 +151,9 @@ export function BoardStops() {
       at={isAtStop ? stop : stop + 0.5}
       count={told.stops.length}
       tone={isWrong ? 'bad' : 'plain'}
-      {...{ onGo, playing, onPlay }}
+      onGo={onGo}
+      playing={playing}
+      onPlay={onPlay}
     >
       <span class={isAtStop ? '' : 'passed'}>{told.stops[stop]?.say}</span>
     </StopBar>

@@ -92,7 +92,13 @@ function serverView(server: LiveServer, { atMs, leaseLengthMs }: LiveMoment): Se
 function replicaView(replica: LiveReplica): ReplicaView {
   const { chain, role, epoch, serving, last, durable, commit, waitingReads } = replica
   return {
-    ...{ chain, epoch, serving, last, durable, commit, waitingReads },
+    chain,
+    epoch,
+    serving,
+    last,
+    durable,
+    commit,
+    waitingReads,
     role: ROLES[role] ?? raftRole(role) ?? 'outside',
     leaving: replica.leaving,
     log: slotsOf(replica),
@@ -122,7 +128,11 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
       raft === null
         ? null
         : {
-            ...{ role: raft, term, leader, votedFor, commit },
+            role: raft,
+            term,
+            leader,
+            votedFor,
+            commit,
             votes: [],
             last: lastIndex,
             log: recentTerms.map((each) => ({ ...each, text: 'an entry', committed: each.index <= commit })),

@@ -62,7 +62,7 @@ export function LaneCard(props: LaneCardProps) {
         )}
         <div class="lane-replicas">
           {view.busy.map((busy, replica) => (
-            <ReplicaBox key={replica} {...{ lane, nowMs, view, replica, busy }} />
+            <ReplicaBox key={replica} lane={lane} nowMs={nowMs} view={view} replica={replica} busy={busy} />
           ))}
         </div>
         <div class="lane-clients">

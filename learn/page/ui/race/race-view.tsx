@@ -47,7 +47,8 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
             <LaneCard
               key={row.lane.protocol}
               {...row}
-              {...{ nowMs, field }}
+              nowMs={nowMs}
+              field={field}
               isLookedAt={look.includes(row.lane.protocol)}
             />
           ))}
