@@ -178,8 +178,8 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
 }
 
 /**
- * Answers, at the end of an iteration, the questions that its commits concern, as far as there is time. The next
- * turn begins with those that are left.
+ * Answers, at the end of an iteration, the questions that its commits concern, as far as there is time. The
+ * next turn begins with those that are left.
  */
 export function releaseChanges(replica: Replica, out: Outbox): void {
   const { waitingChanges, log } = replica

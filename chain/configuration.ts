@@ -159,7 +159,8 @@ function placeLinks(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Stops at once: the coordinators have ended this incarnation, and another head may be writing (ARCHITECTURE §4).
+ * Stops at once: the coordinators have ended this incarnation, and another head may be writing (ARCHITECTURE
+ * §4).
  */
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false

@@ -85,8 +85,8 @@ export type ReplicaEvent =
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
    * Everything persisted up to this log position would survive a power cut. `rewrites` counts the `truncate`
-   * and `reset` records of this incarnation up to there. An entry may come back after a truncation, and a sync that
-   * began earlier says nothing about its second copy.
+   * and `reset` records of this incarnation up to there. An entry may come back after a truncation, and a
+   * sync that began earlier says nothing about its second copy.
    */
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
   /** The store would survive a power cut with everything that it held when `flushStore` was called. */

@@ -121,8 +121,8 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
 }
 
 /**
- * Sends, at the end of an iteration, the entries that the successor has not been sent and the positions that it
- * must know.
+ * Sends, at the end of an iteration, the entries that the successor has not been sent and the positions that
+ * it must know.
  */
 export function pumpDownstream(replica: Replica, out: Outbox): void {
   const { downstream, log, limits } = replica

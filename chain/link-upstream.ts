@@ -87,7 +87,10 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
 }
 
-/** Whether this is the snapshot that is being received. Each incarnation of a server numbers its own snapshots. */
+/**
+ * Whether this is the snapshot that is being received. Each incarnation of a server numbers its own
+ * snapshots.
+ */
 const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming?.transfer === transfer &&
   incoming.from === upstream?.server &&

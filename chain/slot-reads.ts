@@ -40,7 +40,10 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 
-/** Answers the reads of a query. Its epoch must fit, because each incarnation of a server counts queries from 1. */
+/**
+ * Answers the reads of a query. Its epoch must fit, because each incarnation of a server counts queries from
+ * 1.
+ */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return
   for (const read of takeConfirmed(replica, query)) answerLater(replica, { ...read, isConfirmed: true }, out)

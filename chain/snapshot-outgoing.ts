@@ -20,7 +20,8 @@ type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
 export function beginOutgoing(replica: Replica): OutgoingSnapshot {
   return {
-    // The number is unique in an incarnation of this server. The receiver keeps it with the server's incarnation.
+    // The number is unique in an incarnation of this server. The receiver keeps it with the server's
+    // incarnation.
     transfer: ++replica.transfers,
     sent: { key: null, keysDone: false, session: asSessionId(0), result: null },
     sentLast: false,

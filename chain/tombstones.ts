@@ -26,7 +26,10 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
   return tombstones
 }
 
-/** The place where the search for dead parts goes on: in a tombstone after one of its parts, or after a tombstone. */
+/**
+ * The place where the search for dead parts goes on: in a tombstone after one of its parts, or after a
+ * tombstone.
+ */
 export interface TombstoneCursor {
   readonly tombstone: Key
   /** Null: this tombstone is done. */
@@ -34,8 +37,8 @@ export interface TombstoneCursor {
 }
 
 /**
- * Returns keys that may be deleted now: the parts of dead collections, each followed by its tombstone. The same
- * store has the same ones at every replica.
+ * Returns keys that may be deleted now: the parts of dead collections, each followed by its tombstone. The
+ * same store has the same ones at every replica.
  *
  * @param options.from - `next` of the step before, whose keys must have been deleted. So no step walks
  * through keys whose deletion has not reached the disk yet. Null: the first tombstone.

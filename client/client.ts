@@ -50,8 +50,8 @@ const PAGE_SIZE = 256
 const WATCH_PAUSE_MS = 100
 
 /**
- * A connection to a store. Operations may be issued without waiting for earlier ones; those of one iteration of
- * the event loop share a message.
+ * A connection to a store. Operations may be issued without waiting for earlier ones; those of one iteration
+ * of the event loop share a message.
  *
  * Keys have 1 to 4096 bytes, values up to 8 MiB. A string stands for its UTF-8 bytes. Do not change a value
  * that you have passed in until its operation has ended.

@@ -1,4 +1,6 @@
-/** The findings of a comparison, in plain sentences. Every number and every conclusion comes from the data. */
+/**
+ * The findings of a comparison, in plain sentences. Every number and every conclusion comes from the data.
+ */
 
 import { latencyText, microsText, rateText, timesText } from './number-text.ts'
 import type { Point, Results } from './results.ts'

@@ -15,8 +15,8 @@ import { SLOT_COUNT, type SlotRange } from './slots.ts'
 export interface Member {
   readonly server: ServerId
   /**
-   * The incarnation of the server that was admitted. After a restart or with a new session, the server has another
-   * one and must join again.
+   * The incarnation of the server that was admitted. After a restart or with a new session, the server has
+   * another one and must join again.
    */
   readonly incarnation: Incarnation
   /** False until the new member has reported that its predecessor handed off to it (ARCHITECTURE §4). */

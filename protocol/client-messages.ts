@@ -26,8 +26,8 @@ export interface RequestIdentity {
 
 /**
  * Messages from a native client to a data server. The reply repeats `call`, which is unique for a client and
- * its incarnation. Writes go to the head, reads to any replica. Both name the chain that the client believes to have
- * the keys.
+ * its incarnation. Writes go to the head, reads to any replica. Both name the chain that the client believes
+ * to have the keys.
  */
 export type ClientMessage =
   | {

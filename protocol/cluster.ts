@@ -79,8 +79,8 @@ export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions 
   )
 
 /**
- * The content of `/catenary/servers/<id>` (ephemeral): a living server, its incarnation, its addresses, and what is
- * on its disk.
+ * The content of `/catenary/servers/<id>` (ephemeral): a living server, its incarnation, its addresses, and
+ * what is on its disk.
  */
 export interface ServerRegistration {
   readonly server: ServerId

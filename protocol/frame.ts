@@ -1,7 +1,7 @@
 /**
- * Frames of the tcp transport: a length (u32, big-endian), then the payload. The first frame in each direction
- * of a connection is a hello. If both hellos ask for it, the frames of a proof follow (scram.ts). This file
- * knows nothing about sockets or what a payload means.
+ * Frames of the tcp transport: a length (u32, big-endian), then the payload. The first frame in each
+ * direction of a connection is a hello. If both hellos ask for it, the frames of a proof follow (scram.ts).
+ * This file knows nothing about sockets or what a payload means.
  */
 
 export const FRAME_HEADER_BYTES = 4
@@ -32,8 +32,9 @@ export function encodeFrame(payload: Uint8Array): Uint8Array {
 }
 
 /**
- * Cuts a stream of bytes into payloads. A payload that lies in one chunk is a view of it. Any other one is copied
- * once; if it is long, into memory that doubles. So the work stays linear, and a false length costs nothing.
+ * Cuts a stream of bytes into payloads. A payload that lies in one chunk is a view of it. Any other one is
+ * copied once; if it is long, into memory that doubles. So the work stays linear, and a false length costs
+ * nothing.
  *
  * @example
  * splitter.push(chunk)
@@ -152,8 +153,8 @@ export interface Hello {
 }
 
 /**
- * The version of all payloads, over every transport. Raise it whenever the old version would misread a payload of
- * the new one. Both sides must have the same.
+ * The version of all payloads, over every transport. Raise it whenever the old version would misread a
+ * payload of the new one. Both sides must have the same.
  */
 export const PROTOCOL_VERSION = 5
 /**

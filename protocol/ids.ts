@@ -19,7 +19,8 @@ export type Epoch = Brand<number, 'Epoch'>
  */
 export type Seq = Brand<number, 'Seq'>
 /**
- * Incarnation of a server as a member. After a restart, or with a new coordinator session, it takes a higher one.
+ * Incarnation of a server as a member. After a restart, or with a new coordinator session, it takes a higher
+ * one.
  */
 export type Incarnation = Brand<number, 'Incarnation'>
 /** A client session on one chain. It is the seq of the entry that opened it, so it is never used twice. */

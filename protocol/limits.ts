@@ -55,7 +55,9 @@ export const SERVER_MESSAGES_MAX = 262_144
 export const PAYLOAD_ITEMS_MAX = 1_048_576
 /** Most list items in a payload of a client, which is decoded in one piece. The largest command has fewer. */
 export const CLIENT_ITEMS_MAX = 65_536
-/** A sender ends a payload before the message that would make it longer. Only a single message may be longer. */
+/**
+ * A sender ends a payload before the message that would make it longer. Only a single message may be longer.
+ */
 export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Longest text of a chain's configuration. No peer can make a JSON parser work through more. */
 export const CONFIG_BYTES_MAX = 512 * 1024

@@ -44,8 +44,8 @@ const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 
  * Makes a procedure of requests.
  *
  * @param options.keys - all that they declare. They must belong to one chain.
- * @param options.grants - the rights of the user for whom a Redis listener asks. Absent: there is no such listener,
- * so the program cannot publish.
+ * @param options.grants - the rights of the user for whom a Redis listener asks. Absent: there is no such
+ * listener, so the program cannot publish.
  */
 export function encodeProgram(
   requests: readonly Arguments[],

@@ -30,18 +30,18 @@ export const TRANSPORT_LIMITS: TransportLimits = {
 }
 
 /**
- * Carries payloads between named nodes. While a link is up, it is FIFO for each ordered pair. A break may lose
- * everything. Nothing is ever reordered or duplicated.
+ * Carries payloads between named nodes. While a link is up, it is FIFO for each ordered pair. A break may
+ * lose everything. Nothing is ever reordered or duplicated.
  */
 export interface Transport {
   readonly self: string
   /**
-   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in a turn
-   * of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
+   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in a
+   * turn of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
    *
-   * @returns false, and drops the payload, if the peer is unknown, the payload is too long or the link's queue is
-   * full. A full queue also breaks the link, so that a peer never sees a gap without an `onDown`. True
-   * promises nothing: only a reply tells that a payload has arrived.
+   * @returns false, and drops the payload, if the peer is unknown, the payload is too long or the link's
+   * queue is full. A full queue also breaks the link, so that a peer never sees a gap without an `onDown`.
+   * True promises nothing: only a reply tells that a payload has arrived.
    */
   send(to: string, payload: Uint8Array): boolean
   /** Returns how many bytes wait for this peer. A sender can hold back, so that the link does not break. */
@@ -49,8 +49,8 @@ export interface Transport {
   /** Stops or resumes reading from a peer that has dialled us. Absent: this network cannot do that. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Breaks the link from a peer, as a `FrameError` from `onPayload` would: for a payload that is handled later.
-   * Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
+   * Breaks the link from a peer, as a `FrameError` from `onPayload` would: for a payload that is handled
+   * later. Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
    */
   refuse?(peer: string, reason: string): void
   /** Writes what this iteration has queued now, for a runtime that drains its outbox once per iteration. */

@@ -1,6 +1,6 @@
 /**
- * The Redis listener of a data server. It speaks RESP2 and RESP3, and shows the cluster as a Redis Cluster. Its
- * requests to the store take the same way as those of native clients.
+ * The Redis listener of a data server. It speaks RESP2 and RESP3, and shows the cluster as a Redis Cluster.
+ * Its requests to the store take the same way as those of native clients.
  */
 
 import { ownerOf, type Principal } from '../protocol/access.ts'

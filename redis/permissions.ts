@@ -1,4 +1,6 @@
-/** Permissions at this listener: roles over prefixes of keys, with the error messages of Redis's access lists. */
+/**
+ * Permissions at this listener: roles over prefixes of keys, with the error messages of Redis's access lists.
+ */
 import { isAdmin, mayOver, type Principal, type Role } from '../protocol/access.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { type ClientState, KINDS, type Kind } from './client-state.ts'

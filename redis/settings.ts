@@ -30,7 +30,8 @@ export const LIMITS = {
   inputPauseBytes: 64 * 1024,
   /**
    * This limit applies instead while the client does not read its replies. Some clients send a whole pipeline
-   * before they read the first reply; with a small limit, the client and the listener would wait for each other.
+   * before they read the first reply; with a small limit, the client and the listener would wait for each
+   * other.
    */
   pipelineBytesMax: 64 * 1024 * 1024,
   /** A client above that limit is disconnected if it reads nothing for so long. */

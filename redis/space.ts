@@ -65,7 +65,9 @@ export class Space {
   readonly #state: ProcedureState
   readonly #seed: number
   readonly #host: ProgramHost | null
-  /** The user who has asked a Redis listener; null: there is no such listener, so the program cannot publish. */
+  /**
+   * The user who has asked a Redis listener; null: there is no such listener, so the program cannot publish.
+   */
   readonly user: Principal | null
   /** Messages that leave once the program has committed. */
   readonly messages: Uint8Array[] = []

@@ -1,4 +1,6 @@
-/** The store behind the listener: the replicas of this server, or of all servers if the listener is a proxy. */
+/**
+ * The store behind the listener: the replicas of this server, or of all servers if the listener is a proxy.
+ */
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type {
   ChangesCommand,

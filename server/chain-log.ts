@@ -86,7 +86,9 @@ export class ChainLog {
     } else this.#runs.push({ chain, records: [record], bytes })
   }
 
-  /** Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries. */
+  /**
+   * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
+   */
   write(): void {
     if (this.#runs.length > 0) {
       for (const { chain, records } of this.#runs) {

@@ -22,7 +22,9 @@ export interface InputServer {
   readonly outgoing: Outgoing
   /** Counts the waiting requests of all clients. */
   readonly held: HeldBytes
-  /** Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it. */
+  /**
+   * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
+   */
   open(client: string, payload: Payload, principal: Principal): readonly ClientMessage[]
   handle(client: string, message: ClientMessage, principal: Principal): void
 }

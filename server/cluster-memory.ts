@@ -23,7 +23,9 @@ export class ClusterMemory {
   #options: ClusterOptions | null = null
   /** Hears of every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
-  /** Whether clients of this server may have answered reads by themselves, now or in an earlier incarnation. */
+  /**
+   * Whether clients of this server may have answered reads by themselves, now or in an earlier incarnation.
+   */
   delegated: boolean
 
   /**

@@ -1,7 +1,8 @@
 /**
  * A data server hosts replicas of one or more chains in one process (ARCHITECTURE §8). It feeds everything
- * that arrives in one iteration of the event loop to the cores. When the turn ends, each peer gets one payload and
- * the log one write. It runs in any world that gives it the ports; `openDataServer` gives it the real one.
+ * that arrives in one iteration of the event loop to the cores. When the turn ends, each peer gets one
+ * payload and the log one write. It runs in any world that gives it the ports; `openDataServer` gives it the
+ * real one.
  */
 
 import type { ReplicaEvent } from '../chain/events.ts'
@@ -299,7 +300,9 @@ export class DataServer {
     return [...this.#replicas.keys()].some((chain) => (this.replica(chain)?.delegations.count ?? 0) > 0)
   }
 
-  /** Writes down that clients answer reads by themselves, because the next incarnation has to wait for them. */
+  /**
+   * Writes down that clients answer reads by themselves, because the next incarnation has to wait for them.
+   */
   #beginDelegating(): boolean {
     try {
       this.#ports.memory?.learnDelegated()

@@ -7,8 +7,8 @@ import type { Lease } from './lease.ts'
 import type { Reports } from './reports.ts'
 
 /**
- * An incarnation begins when a session is proven to reach our own cluster, and ends with that session. After a change
- * of the session timeout, another record goes on with the same incarnation (`session-change.ts`).
+ * An incarnation begins when a session is proven to reach our own cluster, and ends with that session. After
+ * a change of the session timeout, another record goes on with the same incarnation (`session-change.ts`).
  */
 export interface IncarnationState {
   readonly client: CoordinatorClient

@@ -63,8 +63,8 @@ export class Incoming {
    * Takes a payload that the transport has received. That of a server is handled at once. That of a client is
    * not even decoded before the scheduler allows it.
    *
-   * @throws {FrameError} the payload of a server is malformed: the transport closes the connection that brought
-   * it, and reports it once.
+   * @throws {FrameError} the payload of a server is malformed: the transport closes the connection that
+   * brought it, and reports it once.
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
     if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)

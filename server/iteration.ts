@@ -1,6 +1,7 @@
 /**
- * The end of an iteration of the event loop (ARCHITECTURE §8). Everything that arrives in one iteration is fed to the
- * cores first. Then `end` runs the phases once, in an order on which the durability of writes rests.
+ * The end of an iteration of the event loop (ARCHITECTURE §8). Everything that arrives in one iteration is
+ * fed to the cores first. Then `end` runs the phases once, in an order on which the durability of writes
+ * rests.
  */
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainLog } from './chain-log.ts'

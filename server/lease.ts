@@ -1,6 +1,6 @@
 /**
- * Computes how long a server may answer strong reads by itself after a renewal (ARCHITECTURE §5). Each incarnation
- * has its own lease.
+ * Computes how long a server may answer strong reads by itself after a renewal (ARCHITECTURE §5). Each
+ * incarnation has its own lease.
  */
 import { DRIFT_BOUND } from '../protocol/timers.ts'
 

@@ -10,7 +10,8 @@ import type { Outgoing } from './outgoing.ts'
  */
 export const LISTENERS = asChainId('listeners')
 /**
- * While more than this waits for a server, its listeners are told nothing. The link breaks at four times as much.
+ * While more than this waits for a server, its listeners are told nothing. The link breaks at four times as
+ * much.
  */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024
 
@@ -31,9 +32,9 @@ export class ListenerTalk {
   }
 
   /**
-   * Tells the listeners of all other servers, at most once, and in order for as long as the link stands. Chains
-   * use the same link. A user who publishes faster than the link takes it is therefore not heard there:
-   * otherwise the link would break, and with it everybody's writes.
+   * Tells the listeners of all other servers, at most once, and in order for as long as the link stands.
+   * Chains use the same link. A user who publishes faster than the link takes it is therefore not heard
+   * there: otherwise the link would break, and with it everybody's writes.
    */
   tell(payload: Uint8Array): void {
     for (const name of Object.keys(this.#view.map.addresses)) {

@@ -1,6 +1,6 @@
 /**
- * Requests of the other listeners of this process. They are handled like those of native clients, and answered by
- * a call.
+ * Requests of the other listeners of this process. They are handled like those of native clients, and
+ * answered by a call.
  */
 import { OPERATORS } from '../protocol/access.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'

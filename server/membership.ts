@@ -63,8 +63,9 @@ export class Membership {
   }
 
   /**
-   * Waits until no client answers reads on behalf of the incarnation that is over. Once the manager hears of the
-   * next incarnation, or sees the session closed, it drops the old one at once, and writes go on without it.
+   * Waits until no client answers reads on behalf of the incarnation that is over. Once the manager hears of
+   * the next incarnation, or sees the session closed, it drops the old one at once, and writes go on without
+   * it.
    */
   async #delegationsEnd(): Promise<void> {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
@@ -198,7 +199,10 @@ export class Membership {
     return serverPath(this.#server.id)
   }
 
-  /** The znode of an incarnation, which ends with it. Only the incarnation that has one may write the registration. */
+  /**
+   * The znode of an incarnation, which ends with it. Only the incarnation that has one may write the
+   * registration.
+   */
   #incarnationPath(incarnation: Incarnation): string {
     return incarnationPath(this.#server.id, incarnation)
   }
@@ -244,16 +248,16 @@ export class Membership {
   }
 
   /**
-   * Frees a name that is taken. If an earlier incarnation of this very directory has it, that incarnation is over, because
-   * this process holds the directory's lock. So there is no need to wait for its session to expire. The
-   * server of another directory may well be alive.
+   * Frees a name that is taken. If an earlier incarnation of this very directory has it, that incarnation is
+   * over, because this process holds the directory's lock. So there is no need to wait for its session to
+   * expire. The server of another directory may well be alive.
    *
-   * The znode of the earlier incarnation is deleted with its registration, and every write to a registration checks
-   * that znode. Otherwise:
+   * The znode of the earlier incarnation is deleted with its registration, and every write to a registration
+   * checks that znode. Otherwise:
    * 1. n1 sends a renewal to a member whose way to the leader is slow, and is killed.
    * 2. Its next incarnation takes the name over another member, joins, and serves.
-   * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1, whose
-   *    lease lives.
+   * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1,
+   *    whose lease lives.
    */
   async #makeRoom(incarnation: IncarnationState): Promise<void> {
     try {

@@ -50,8 +50,8 @@ export class Outgoing {
   readonly #toServers = new Batches<ServerId, ChainItem>()
   readonly #toClients = new Batches<string, ServerMessage>()
   /**
-   * Clients for which the carrier took no more in this iteration. They are gone, or too slow and about to be cut
-   * off.
+   * Clients for which the carrier took no more in this iteration. They are gone, or too slow and about to be
+   * cut off.
    */
   readonly #refused = new Set<string>()
   readonly #onBytes: (bytes: number) => void
@@ -136,8 +136,8 @@ class Batches<Name, Item> {
   }
 
   /**
-   * Returns this iteration's batches in the order in which they were begun. A batch that was already sent because it
-   * was full may be among them, empty or twice.
+   * Returns this iteration's batches in the order in which they were begun. A batch that was already sent
+   * because it was full may be among them, empty or twice.
    */
   take(): readonly Batch<Name, Item>[] {
     const begun = this.#begun

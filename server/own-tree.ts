@@ -37,7 +37,10 @@ export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(
 
 export class OwnTree {
   readonly #options: MembershipOptions
-  /** Sessions that are being tried. A change of sessions may still look for one when its incarnation has ended. */
+  /**
+   * Sessions that are being tried. A change of sessions may still look for one when its incarnation has
+   * ended.
+   */
   readonly #clients = new Set<CoordinatorClient>()
   #stopped = false
   #complaint = ''

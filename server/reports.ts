@@ -1,5 +1,6 @@
 /**
- * Writes the reports of one incarnation of a server, each into an ephemeral znode of its chain (ARCHITECTURE §4).
+ * Writes the reports of one incarnation of a server, each into an ephemeral znode of its chain (ARCHITECTURE
+ * §4).
  */
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'

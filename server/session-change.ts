@@ -46,7 +46,8 @@ export async function changeSession(old: IncarnationState, owner: Owner): Promis
 /**
  * Repeats the transaction until its outcome is known. It does no harm if it has been committed before.
  * Meanwhile the server neither watches nor reports, although it seems alive. So the incarnation ends if the
- * coordinators refuse the transaction for a session timeout. The next incarnation begins with the new timeout.
+ * coordinators refuse the transaction for a session timeout. The next incarnation begins with the new
+ * timeout.
  */
 async function takeRegistration(
   incarnation: IncarnationState,

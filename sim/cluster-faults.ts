@@ -35,7 +35,8 @@ export function faultTargetOf(cluster: SimCluster) {
     process: (name: string) => cluster.process(name),
     disk: (name: string) => server(name)?.disk ?? coordinator(name)?.disk ?? null,
     /**
-     * Begins the next incarnation of a process that is down. One that refuses its log stays down; that is no bug.
+     * Begins the next incarnation of a process that is down. One that refuses its log stays down; that is no
+     * bug.
      */
     start: (name: string) => cluster.start(name),
     /** Flips bits in a log of a process that is down. */

@@ -140,15 +140,18 @@ export class RaftNode {
 
   // Lives.
 
-  /** Ends an incarnation. The writes that were on their way stay in `pending`: `start` says which of them arrived. */
+  /**
+   * Ends an incarnation. The writes that were on their way stay in `pending`: `start` says which of them
+   * arrived.
+   */
   crash(): void {
     this.up = false
     this.held = []
   }
 
   /**
-   * Begins the next incarnation. `kept` of the pending writes had reached the disk before the crash; the others are
-   * lost.
+   * Begins the next incarnation. `kept` of the pending writes had reached the disk before the crash; the
+   * others are lost.
    */
   start(kept = 0): void {
     for (const write of this.pending.slice(0, kept)) this.#store(write)

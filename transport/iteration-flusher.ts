@@ -4,9 +4,9 @@ interface Flushable {
 }
 
 /**
- * Flushes, once per iteration of the event loop, everything that queued something in it. The end of an iteration is
- * `setImmediate`, which runs right after the callbacks of all readable sockets. So a lone request waits for
- * nothing, and a thousand share one write.
+ * Flushes, once per iteration of the event loop, everything that queued something in it. The end of an
+ * iteration is `setImmediate`, which runs right after the callbacks of all readable sockets. So a lone
+ * request waits for nothing, and a thousand share one write.
  */
 export class IterationFlusher {
   #waiting: Flushable[] = []

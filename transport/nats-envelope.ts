@@ -1,7 +1,7 @@
 /**
  * The envelope that the nats transport puts around a payload. A broker neither keeps a link nor says what it
- * lost. So each message names its sender, the incarnation of the sender's stream to this peer, and its number in
- * that incarnation. That is enough to notice a loss and to drop late messages.
+ * lost. So each message names its sender, the incarnation of the sender's stream to this peer, and its number
+ * in that incarnation. That is enough to notice a loss and to drop late messages.
  */
 
 import { FrameError, PROTOCOL_VERSION } from '../protocol/frame.ts'
@@ -23,8 +23,8 @@ export interface Envelope {
 }
 
 /**
- * Rises with the version of the payloads inside, because nothing else tells it to the receiver. Envelopes were
- * at version 1 when payloads were at 4.
+ * Rises with the version of the payloads inside, because nothing else tells it to the receiver. Envelopes
+ * were at version 1 when payloads were at 4.
  */
 export const ENVELOPE_VERSION = PROTOCOL_VERSION - 3
 const FIXED_BYTES = 27

@@ -99,7 +99,10 @@ export class NatsInbox {
     else this.#start(sender, envelope)
   }
 
-  /** Reports once that something is missing before this message, and follows the sender into a new incarnation. */
+  /**
+   * Reports once that something is missing before this message, and follows the sender into a new
+   * incarnation.
+   */
   #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
     const restarted = incarnation !== sender.incarnation
     const lost = restarted || id !== sender.next || sender.partial !== null

@@ -160,8 +160,8 @@ class NatsTransport implements Transport {
   }
 
   /**
-   * Handles the broker's report that a peer has no subscription. What was sent in that incarnation of the stream is
-   * lost.
+   * Handles the broker's report that a peer has no subscription. What was sent in that incarnation of the
+   * stream is lost.
    */
   #onNobodyListens(message: Msg): void {
     const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))

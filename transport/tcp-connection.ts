@@ -21,7 +21,9 @@ import { tlsDriverIn, tlsFailureText } from './tls-mistakes.ts'
  * write.
  */
 const COPY_BYTES_MAX = 32 * 1024
-/** One write has at most this many bytes of copied payloads, so that many small payloads need no huge buffer. */
+/**
+ * One write has at most this many bytes of copied payloads, so that many small payloads need no huge buffer.
+ */
 const STAGING_BYTES_MAX = 256 * 1024
 /** The kernel probes an idle socket after this long, in case its other end has vanished. */
 const KEEP_ALIVE_MS = 10_000
@@ -75,8 +77,8 @@ export interface ConnectionEvents {
 }
 
 /**
- * One socket that carries frames: first a hello, then a proof if one is asked for, then payloads. Payloads leave
- * in one write per iteration. The connection knows no peers and never dials again: its owner does.
+ * One socket that carries frames: first a hello, then a proof if one is asked for, then payloads. Payloads
+ * leave in one write per iteration. The connection knows no peers and never dials again: its owner does.
  */
 export class TcpConnection {
   readonly #socket: Socket
@@ -168,8 +170,8 @@ export class TcpConnection {
   }
 
   /**
-   * Queues a payload for the end of this iteration. A full queue closes the connection. @returns false if the payload
-   * was dropped.
+   * Queues a payload for the end of this iteration. A full queue closes the connection. @returns false if the
+   * payload was dropped.
    */
   send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== '') return false
@@ -190,7 +192,9 @@ export class TcpConnection {
     return this.#queueBytes + this.#socket.writableLength
   }
 
-  /** Bytes that this process keeps for the remote: an incomplete payload, and what the remote has not read. */
+  /**
+   * Bytes that this process keeps for the remote: an incomplete payload, and what the remote has not read.
+   */
   get heldBytes(): number {
     return this.#splitter.partialBytes + this.waitingBytes
   }
@@ -222,8 +226,8 @@ export class TcpConnection {
   }
 
   /**
-   * Writes payloads from `start` up to and including the first large one, or until the buffer is full. @returns
-   * where to go on.
+   * Writes payloads from `start` up to and including the first large one, or until the buffer is full.
+   * @returns where to go on.
    */
   #writeRun(queue: readonly Uint8Array[], start: number): number {
     let bytes = 0

@@ -86,7 +86,9 @@ export class Importer {
     this.#next = line
   }
 
-  /** Takes a record as soon as there is room for it. It is sent at the end of this iteration at the latest. */
+  /**
+   * Takes a record as soon as there is room for it. It is sent at the end of this iteration at the latest.
+   */
   async put(line: number, record: ImportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')

@@ -102,8 +102,8 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
 }
 
 /**
- * Whether a serving member returns in a new incarnation while no serving member lives. Only in this case does a
- * member serve without a handoff.
+ * Whether a serving member returns in a new incarnation while no serving member lives. Only in this case does
+ * a member serve without a handoff.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)

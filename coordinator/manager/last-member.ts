@@ -5,8 +5,8 @@ import { compareKeys, isLive } from './view.ts'
 
 /**
  * All serving members are gone: after a power cut, or because the last one has restarted. Nobody is removed
- * for being gone. The first one that comes back with its data goes on alone, as a new incarnation in a new epoch,
- * and the others rejoin behind it.
+ * for being gone. The first one that comes back with its data goes on alone, as a new incarnation in a new
+ * epoch, and the others rejoin behind it.
  *
  * Any one of them will do: a commit covered what *each* serving member had on its disk, whatever epoch it had
  * seen. Hence there is no lower bound for the epoch on the disk: a member may have died before it saw the

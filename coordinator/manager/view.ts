@@ -53,9 +53,9 @@ export interface ChainView {
 
 /**
  * The cluster as the manager sees it. The servers are never older than the configurations: a member whose
- * incarnation is not registered *now* was registered when it was admitted, so its session has ended since, and a
- * incarnation that has ended never comes back. The other way round, a server that was admitted a moment ago would
- * look dead.
+ * incarnation is not registered *now* was registered when it was admitted, so its session has ended since,
+ * and a incarnation that has ended never comes back. The other way round, a server that was admitted a moment
+ * ago would look dead.
  */
 export interface ManagerView {
   /** The time of the manager's monotonic clock. */

@@ -50,7 +50,10 @@ export class LeaderDuties {
     forwarder.reap(overduePaths(machine.tree, ports.wallMs(), LIMITS.reapedPerCheckMax))
   }
 
-  /** Runs after the sockets have been read: a session that was heard in this iteration is not taken for silent. */
+  /**
+   * Runs after the sockets have been read: a session that was heard in this iteration is not taken for
+   * silent.
+   */
   onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
       this.#expiryDue = false

@@ -1,10 +1,11 @@
 /**
  * One member of the coordinator ensemble (ARCHITECTURE §7), without the process that it runs in: the Raft
- * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are ports, so
- * that the simulator runs this very code.
+ * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
+ * ports, so that the simulator runs this very code.
  *
- * Everything that arrives in one iteration of the event loop is fed to the cores. When the turn ends, the leader
- * proposes what has come together, each peer gets one payload, each client one write, and the log one append.
+ * Everything that arrives in one iteration of the event loop is fed to the cores. When the turn ends, the
+ * leader proposes what has come together, each peer gets one payload, each client one write, and the log one
+ * append.
  */
 
 import { FrameError } from '../../protocol/frame.ts'

@@ -133,8 +133,8 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one iteration share one
-   * question.
+   * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one iteration share
+   * one question.
    */
   askRead(id: ReadId): void {
     this.#reads.push(id)

@@ -171,8 +171,8 @@ export class SnapshotFiles {
 }
 
 /**
- * header  magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) sha256 of the header so far and
- * the payload(32)
+ * header  magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) sha256 of the header so far
+ * and the payload(32)
  */
 function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)

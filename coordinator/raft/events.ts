@@ -91,8 +91,8 @@ export interface RaftOutbox {
   /** Must leave only once that write, and all before it, are durable. 0: at once. */
   send(to: MemberId, message: RaftMessage, afterWrite: WriteId): void
   /**
-   * Newly committed, consecutive from the snapshot's `lastIndex + 1`, each index once per process incarnation.
-   * No-ops are among them. They may not be durable here yet, only on a majority.
+   * Newly committed, consecutive from the snapshot's `lastIndex + 1`, each index once per process
+   * incarnation. No-ops are among them. They may not be durable here yet, only on a majority.
    */
   commit(entries: readonly LogEntry[]): void
   /**

@@ -118,7 +118,10 @@ export interface SnapshotReply {
 export interface ReadIndexRequest {
   readonly type: 'read-index-request'
   readonly term: Term
-  /** Random number of the asker's process incarnation: an ancient reply must not answer a batch of a later incarnation. */
+  /**
+   * Random number of the asker's process incarnation: an ancient reply must not answer a batch of a later
+   * incarnation.
+   */
   readonly incarnation: number
   readonly batch: number
 }

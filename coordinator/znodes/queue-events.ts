@@ -9,7 +9,8 @@ import type { ZnodeTree } from './tree.ts'
 /** An event, as this member sees it. `connection` numbers grow for ever, also across restarts. */
 export type QueueEvent =
   /**
-   * A ConnectRequest. The listener has negotiated the timeout and checked the password of a session to resume.
+   * A ConnectRequest. The listener has negotiated the timeout and checked the password of a session to
+   * resume.
    */
   | {
       readonly type: 'connect'

@@ -5,9 +5,9 @@
  * applies the next one: so a watch event leaves before any reply that reflects its change, and a read is
  * served at the very state in which the write before it left the tree.
  *
- * The queue does not know the wire, which is the listener's part, nor how commands reach the leader. A command
- * can get lost on that way. The state machine then ignores those behind it, by their order numbers, and the
- * queue forwards them all again.
+ * The queue does not know the wire, which is the listener's part, nor how commands reach the leader. A
+ * command can get lost on that way. The state machine then ignores those behind it, by their order numbers,
+ * and the queue forwards them all again.
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'

@@ -265,11 +265,11 @@ export class ClientConnection {
   }
 
   /**
-   * Sends the packets of this iteration. Some clients (kazoo) only wait for the socket, although OpenSSL may still
-   * hold a packet that came in the same TLS record as the one before. ZooKeeper therefore writes a record for
-   * each packet. A record of its own for the last packet is enough: until the client has read all others, the
-   * socket has something to read. So at most two writes are under way, because Node.js would join the third
-   * with the second.
+   * Sends the packets of this iteration. Some clients (kazoo) only wait for the socket, although OpenSSL may
+   * still hold a packet that came in the same TLS record as the one before. ZooKeeper therefore writes a
+   * record for each packet. A record of its own for the last packet is enough: until the client has read all
+   * others, the socket has something to read. So at most two writes are under way, because Node.js would join
+   * the third with the second.
    */
   flush(): void {
     const isSecure = this.#socket.encrypted === true

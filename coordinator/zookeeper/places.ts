@@ -1,9 +1,8 @@
 /**
- * Places for connections at the ZooKeeper listener. Strangers have a limited number of them. Connections of the
- * cluster need none: otherwise strangers at a server's address could take all places of this address, and its
- * session would expire.
- * No connection has shown anything when it begins. If all places are taken, it is *on trial*: it has a moment
- * to show that it belongs to the cluster, and gets no answers before.
+ * Places for connections at the ZooKeeper listener. Strangers have a limited number of them. Connections of
+ * the cluster need none: otherwise strangers at a server's address could take all places of this address, and
+ * its session would expire. No connection has shown anything when it begins. If all places are taken, it is
+ * *on trial*: it has a moment to show that it belongs to the cluster, and gets no answers before.
  */
 import { AddressCounts } from '../../transport/address-counts.ts'
 import type { ClientConnection } from './client-connection.ts'

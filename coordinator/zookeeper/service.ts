@@ -1,6 +1,7 @@
 /**
- * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It knows
- * the wire format and the limits of a connection, but not what requests mean. `listener.ts` has the sockets.
+ * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It
+ * knows the wire format and the limits of a connection, but not what requests mean. `listener.ts` has the
+ * sockets.
  */
 
 import type { Timer } from '../../protocol/timers.ts'

@@ -1,4 +1,6 @@
-/** Counts the traffic of the listener and its latencies: for each connection, for each operation, and for all. */
+/**
+ * Counts the traffic of the listener and its latencies: for each connection, for each operation, and for all.
+ */
 import type { OpName } from '../../protocol/zookeeper/ops.ts'
 import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
 

@@ -20,8 +20,8 @@ import { storyOf } from './story.ts'
 
 export interface WatchOptions {
   /**
-   * `host:port` of http listeners, of data servers and coordinators alike; or of data servers' own ports. Other
-   * members of chains are found through the data servers.
+   * `host:port` of http listeners, of data servers and coordinators alike; or of data servers' own ports.
+   * Other members of chains are found through the data servers.
    */
   readonly addresses: readonly string[]
   /** Names of those that are known already, by address: a process that has never answered is called so. */

@@ -1,6 +1,6 @@
 /**
- * Encodes messages between the replicas of chains. One payload is for all chains that two servers share. It has
- * its family, and then for each message the chain, the kind, the epoch and the other fields.
+ * Encodes messages between the replicas of chains. One payload is for all chains that two servers share. It
+ * has its family, and then for each message the chain, the kind, the epoch and the other fields.
  */
 import { configFromJson, configToJson } from '../chain-config.ts'
 import type { ChainMessage, MovedItem, SnapshotSession } from '../chain-messages.ts'

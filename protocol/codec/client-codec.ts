@@ -1,7 +1,7 @@
 /**
- * Encodes messages between native clients and data servers. A payload has its family, and then for each message
- * its kind and its fields. The most frequent messages have short kinds of their own, without the fields that
- * would be empty.
+ * Encodes messages between native clients and data servers. A payload has its family, and then for each
+ * message its kind and its fields. The most frequent messages have short kinds of their own, without the
+ * fields that would be empty.
  */
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../client-messages.ts'
 import type { ChangesResult, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'

@@ -1,6 +1,6 @@
 /**
- * Writes what a `FieldReader` reads. One writer serves the whole process, so a payload must be begun, filled and
- * ended without a pause.
+ * Writes what a `FieldReader` reads. One writer serves the whole process, so a payload must be begun, filled
+ * and ended without a pause.
  */
 import type { Key, Millis } from '../ids.ts'
 import { isCount, isMillis } from '../limits.ts'

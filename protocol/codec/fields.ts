@@ -1,6 +1,6 @@
 /**
- * The base of every payload. Fields follow one another without a type, because both ends know what comes next.
- * So there is little to write, to carry and to read. A list is its length and then its items.
+ * The base of every payload. Fields follow one another without a type, because both ends know what comes
+ * next. So there is little to write, to carry and to read. A list is its length and then its items.
  *
  * Nothing that arrives is trusted: anything but exactly what the reader expects is a `CodecError`.
  */
@@ -63,7 +63,9 @@ export class FieldReader {
     this.#view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   }
 
-  /** Bounds the list items and the bytes of keys in this payload, because these take the most time to read. */
+  /**
+   * Bounds the list items and the bytes of keys in this payload, because these take the most time to read.
+   */
   limit({ itemsMax, keyBytesMax }: { readonly itemsMax: number; readonly keyBytesMax: number }): void {
     this.#itemsMax = itemsMax
     this.#keyBytesMax = keyBytesMax

@@ -72,8 +72,8 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
 }
 
 /**
- * Whether a user may run a command; null if there is no such command. If no Redis listener asks, the user is not
- * known here, and may do what scripts can do with their keys.
+ * Whether a user may run a command; null if there is no such command. If no Redis listener asks, the user is
+ * not known here, and may do what scripts can do with their keys.
  */
 function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
   if (command === null) return null

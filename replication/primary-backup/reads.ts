@@ -72,8 +72,8 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
 }
 
 /**
- * Answers reads at the end of an iteration. Without a lease, it asks the backups first. Later reads share the next
- * round.
+ * Answers reads at the end of an iteration. Without a lease, it asks the backups first. Later reads share the
+ * next round.
  */
 export function askBackups(star: PrimaryBackup, out: Outbox): void {
   const { replica, config } = star

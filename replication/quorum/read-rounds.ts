@@ -10,8 +10,8 @@ export interface WaitingRead {
 }
 
 /**
- * Strong reads that wait for an index. Those of one iteration share a question, and the core lets several turns
- * share a round.
+ * Strong reads that wait for an index. Those of one iteration share a question, and the core lets several
+ * turns share a round.
  */
 export class ReadRounds {
   /** Reads of this iteration, and refused ones. */

@@ -11,9 +11,9 @@ interface Connection {
 }
 
 /**
- * Connections of the http listener. If there are too many, the one that has been silent for longest is closed,
- * but never one with an unanswered request. So a client that keeps many connections open does not lock out
- * others.
+ * Connections of the http listener. If there are too many, the one that has been silent for longest is
+ * closed, but never one with an unanswered request. So a client that keeps many connections open does not
+ * lock out others.
  */
 export class HttpConnections {
   readonly #max: number

@@ -77,7 +77,8 @@ export class Logins {
   /** Wrong logins since the last right one, by network. */
   readonly #wrong = new Map<string, number>()
   /**
-   * Waiting logins, the newest last. The listeners limit their number: they limit connections without a login.
+   * Waiting logins, the newest last. The listeners limit their number: they limit connections without a
+   * login.
    */
   readonly #turns: Turn[] = []
   #checks = 0

@@ -24,8 +24,8 @@ export class ClusterSecret {
   /** Password of the digest user `catenary` at the coordinators. */
   readonly coordinatorPassword: string
   /**
-   * Password of the user `member` at http listeners. Whoever overhears it can read these pages, and do nothing
-   * else.
+   * Password of the user `member` at http listeners. Whoever overhears it can read these pages, and do
+   * nothing else.
    */
   readonly httpPassword: string
 

@@ -118,8 +118,8 @@ function begin(
 }
 
 /**
- * Sends one block in each iteration, and then pauses for as long as the block took, so that a backup uses at most
- * half of one core.
+ * Sends one block in each iteration, and then pauses for as long as the block took, so that a backup uses at
+ * most half of one core.
  */
 async function stream(
   response: ServerResponse,

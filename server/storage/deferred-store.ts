@@ -12,7 +12,9 @@ import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
-/** A store that nobody reads applies this much at a time, which costs less than a little in each iteration. */
+/**
+ * A store that nobody reads applies this much at a time, which costs less than a little in each iteration.
+ */
 const GATHERED_BYTES = 128 * 1024
 
 /**

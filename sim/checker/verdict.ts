@@ -2,7 +2,9 @@ import type { ModelName, Operation } from './operations.ts'
 
 export type Conclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
-/** The conclusion on a whole: one violation outweighs everything else, and one doubt all parts without one. */
+/**
+ * The conclusion on a whole: one violation outweighs everything else, and one doubt all parts without one.
+ */
 export function worstOf(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
   const has = (wanted: Conclusion) => parts.some(({ conclusion }) => conclusion === wanted)
   return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'

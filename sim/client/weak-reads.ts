@@ -10,9 +10,9 @@ export class WeakReadViolation extends Error {}
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
- * Judges the reads of one client incarnation that are not strong (CRAQ §2.4, ARCHITECTURE §3.3). In each chain the
- * client never goes back in time, and what a reply calls committed is committed. Uncommitted values may
- * vanish (trap 19): nothing rests on them.
+ * Judges the reads of one client incarnation that are not strong (CRAQ §2.4, ARCHITECTURE §3.3). In each
+ * chain the client never goes back in time, and what a reply calls committed is committed. Uncommitted values
+ * may vanish (trap 19): nothing rests on them.
  */
 export class WeakReadChecker {
   readonly #client: string

@@ -60,7 +60,9 @@ interface LogicalProcess {
   name: string
   names: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
-  /** The incarnation of the client in which its operation began. Ends and pauses of earlier lives are ignored. */
+  /**
+   * The incarnation of the client in which its operation began. Ends and pauses of earlier lives are ignored.
+   */
   incarnation: number
 }
 

@@ -5,8 +5,8 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
- * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both ways.
- * Addresses are `<process>` or `<process>:<port>`.
+ * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both
+ * ways. Addresses are `<process>` or `<process>:<port>`.
  */
 export const CLIENT_LISTENER = 'client'
 
@@ -20,9 +20,9 @@ const NO_TIMER: Timer = { cancel: () => {} }
 const NO_LINK: Link = { write: () => {}, destroy: () => {} }
 
 /**
- * Timers and links for promise-based code in one incarnation of a process. A promise that was settled in the very
- * event that ended the incarnation may still run on. It must not reach the next incarnation, so this class ignores what
- * comes from an earlier one.
+ * Timers and links for promise-based code in one incarnation of a process. A promise that was settled in the
+ * very event that ended the incarnation may still run on. It must not reach the next incarnation, so this
+ * class ignores what comes from an earlier one.
  */
 export class SimIncarnation {
   readonly #site: SimSite

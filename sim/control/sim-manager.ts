@@ -16,8 +16,8 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
 }
 
 /**
- * The real manager in the present incarnation of a simulated process: that of a coordinator, as in production, or
- * one of its own.
+ * The real manager in the present incarnation of a simulated process: that of a coordinator, as in
+ * production, or one of its own.
  */
 export class SimManager {
   readonly #incarnation: SimIncarnation

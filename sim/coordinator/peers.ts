@@ -9,7 +9,8 @@ import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
 /**
- * The real encoding of payloads (coordinator/process/peer-messages.ts), for tests that want bytes on the links.
+ * The real encoding of payloads (coordinator/process/peer-messages.ts), for tests that want bytes on the
+ * links.
  */
 export interface PeerCodec {
   encode(payload: PeerPayload): Uint8Array

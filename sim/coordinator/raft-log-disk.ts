@@ -12,7 +12,9 @@ interface RaftLogEvents {
   onFailure(error: Error): void
 }
 
-/** The log outlives the lives of its process. Everything that is appended in one iteration is synced together. */
+/**
+ * The log outlives the lives of its process. Everything that is appended in one iteration is synced together.
+ */
 export class RaftLogDisk {
   readonly #disk: SimDisk
   readonly #log: SimLog<Omit<WalRecord, 'position'>>

@@ -37,8 +37,8 @@ export interface SimCoordinatorOptions extends SimSite {
 
 /**
  * One coordinator of the simulated cluster: the real `CoordinatorMember` in the lives of one process, and the
- * disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's protocol with the
- * real listener.
+ * disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's protocol with
+ * the real listener.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
@@ -73,8 +73,8 @@ export class SimCoordinator implements CoordinatorView {
   }
 
   /**
-   * The member in the present incarnation; null while the process is down. Tests only look at it: its `raft`, `tree`
-   * (with the sessions), `watches`, `status()`.
+   * The member in the present incarnation; null while the process is down. Tests only look at it: its `raft`,
+   * `tree` (with the sessions), `watches`, `status()`.
    */
   get member(): CoordinatorMember | null {
     return this.#member
@@ -196,7 +196,8 @@ export class SimCoordinator implements CoordinatorView {
   // What operators and disks do.
 
   /**
-   * Ends the incarnation in good order: the leader hands over, everything reaches the disk, then the process ends.
+   * Ends the incarnation in good order: the leader hands over, everything reaches the disk, then the process
+   * ends.
    */
   stop(): void {
     const { process } = this.#options

@@ -112,8 +112,8 @@ export class SnapshotDisk implements SnapshotStore {
   }
 
   /**
-   * A bit flips in the newest snapshot. That is noticed when the next incarnation begins, or where the snapshot is
-   * sent to. @returns false: there is none.
+   * A bit flips in the newest snapshot. That is noticed when the next incarnation begins, or where the
+   * snapshot is sent to. @returns false: there is none.
    */
   rot(): boolean {
     const [newest] = this.#stored

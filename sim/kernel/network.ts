@@ -33,7 +33,8 @@ export class Network {
   }
 
   /**
-   * Accepts connections at this listener (`peer`, `client`...) from now on, until the incarnation of the process ends.
+   * Accepts connections at this listener (`peer`, `client`...) from now on, until the incarnation of the
+   * process ends.
    */
   listen(process: SimProcess, listener: string, accept: Acceptor): void {
     const name = `${process.name}/${listener}`
@@ -51,8 +52,8 @@ export class Network {
   standIn: (from: string, to: string) => string = (_, to) => to
 
   /**
-   * Connects to a listener of another process, which sees the dialler under the name `as`. Messages that are sent
-   * before the link is open wait for it.
+   * Connects to a listener of another process, which sees the dialler under the name `as`. Messages that are
+   * sent before the link is open wait for it.
    */
   dial(from: SimProcess, to: string, listener: string, events: LinkEvents, as = from.name): Link {
     const connection = new Connection(this, this.#scheduler, { from, to, listener, events })

@@ -27,8 +27,8 @@ export interface Kernel {
 
 /**
  * A process of a simulated cluster. It can crash and live again, it can pause while its clock runs on, it can
- * be slow, and its clock has a rate of its own. Everything that it does happens inside `run`. Whatever an incarnation
- * has planned ends with that incarnation.
+ * be slow, and its clock has a rate of its own. Everything that it does happens inside `run`. Whatever an
+ * incarnation has planned ends with that incarnation.
  */
 export class SimProcess {
   readonly name: string
@@ -54,7 +54,8 @@ export class SimProcess {
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process does something. Where turns gather nothing, the end of the iteration follows at once.
+   * True while the process does something. Where turns gather nothing, the end of the iteration follows at
+   * once.
    */
   #acting = false
 
@@ -153,8 +154,8 @@ export class SimProcess {
   // Doing things.
 
   /**
-   * Does something now, or as soon as the process is no longer paused or busy. If the incarnation ends before, it
-   * never happens. An error ends the process and is a bug.
+   * Does something now, or as soon as the process is no longer paused or busy. If the incarnation ends
+   * before, it never happens. An error ends the process and is a bug.
    */
   run(action: () => void): void {
     if (!this.#alive) return
@@ -198,8 +199,8 @@ export class SimProcess {
   }
 
   /**
-   * Calls `run` at the end of the iteration, after everything that arrives at about this moment. A function that
-   * is passed twice in one iteration is called once.
+   * Calls `run` at the end of the iteration, after everything that arrives at about this moment. A function
+   * that is passed twice in one iteration is called once.
    */
   atIterationEnd(run: () => void): void {
     if (!this.#alive || this.#iterationEnds.includes(run)) return
@@ -264,8 +265,8 @@ export class SimProcess {
   }
 
   /**
-   * Timers of this incarnation for synchronous code. They end with the incarnation, wait while the process is paused, and
-   * run by its own clock.
+   * Timers of this incarnation for synchronous code. They end with the incarnation, wait while the process is
+   * paused, and run by its own clock.
    */
   readonly timers: Timers = this.#timersThat(false)
 
@@ -294,8 +295,8 @@ interface TimerOptions {
 }
 
 /**
- * A timer of one incarnation of a process, by the process's own clock. A repeated timer plans itself anew after each
- * run, as one object, because nothing in a run happens more often.
+ * A timer of one incarnation of a process, by the process's own clock. A repeated timer plans itself anew
+ * after each run, as one object, because nothing in a run happens more often.
  */
 class ProcessTimer implements Timer {
   readonly #process: SimProcess

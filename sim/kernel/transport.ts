@@ -59,8 +59,8 @@ export class SimTransport {
   readonly #process: SimProcess
   readonly #listener: string
   /**
-   * A client has another name in each incarnation, as in production, so that answers to an earlier incarnation do not reach
-   * the next one.
+   * A client has another name in each incarnation, as in production, so that answers to an earlier
+   * incarnation do not reach the next one.
    */
   readonly #self: string
   readonly #events: MessageEvents
@@ -77,7 +77,9 @@ export class SimTransport {
     listens: boolean
     events: MessageEvents
     harsh?: HarshModel | null
-    /** The name that peers see. Default: that of the process, for a client with the number of its incarnation. */
+    /**
+     * The name that peers see. Default: that of the process, for a client with the number of its incarnation.
+     */
     self?: string
   }) {
     this.#network = options.network

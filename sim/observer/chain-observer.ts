@@ -78,9 +78,9 @@ export class ChainObserver {
   }
 
   /**
-   * The coordinators have declared an incarnation over. A configuration may drop it from now on, so its lease must
-   * have run out (ARCHITECTURE §5). This check is stronger than one that waits for a stale read, which needs
-   * a write and a reader at the wrong moment.
+   * The coordinators have declared an incarnation over. A configuration may drop it from now on, so its lease
+   * must have run out (ARCHITECTURE §5). This check is stronger than one that waits for a stale read, which
+   * needs a write and a reader at the wrong moment.
    */
   onServerExpired({ server, incarnation }: ServerRegistration): void {
     if (!this.#leasesHold) return
@@ -190,8 +190,8 @@ export class ChainObserver {
    */
   #checkBegins(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
-    // An incarnation that the newest configuration has dropped may hear late that it was handed off to. It has no
-    // lease, and commits nothing that the others lack.
+    // An incarnation that the newest configuration has dropped may hear late that it was handed off to. It
+    // has no lease, and commits nothing that the others lack.
     if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
@@ -270,8 +270,8 @@ export class ChainObserver {
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
     const now = isTail(replica) && replica.serving ? replica.config : null
-    // Within one iteration the replica may have committed as the tail, and then adopted an epoch in which it is no
-    // longer the tail.
+    // Within one iteration the replica may have committed as the tail, and then adopted an epoch in which it
+    // is no longer the tail.
     const before = seen.serving && wasTail(seen, self) ? seen.config : null
     const config = now ?? before
     // It may have been the tail in between, or until its disk refused what the same event made it write.
@@ -336,8 +336,8 @@ export class ChainObserver {
   }
 
   /**
-   * ReadUnderLease: an incarnation that the newest committed configuration has dropped answers no strong read by
-   * itself.
+   * ReadUnderLease: an incarnation that the newest committed configuration has dropped answers no strong read
+   * by itself.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
     const { counters, question, self, incarnation } = replica

@@ -230,8 +230,8 @@ export class ReplicaObserver {
    * (ARCHITECTURE §5).
    */
   versionAnswered(replica: Replica, epoch: number): void {
-    // The replica may have adopted another epoch in the same iteration. Then the answer still belongs to the old
-    // one.
+    // The replica may have adopted another epoch in the same iteration. Then the answer still belongs to the
+    // old one.
     if (!this.#leasesHold || replica.config?.epoch !== epoch || !replica.alive) return
     must(
       'ReadUnderLease',
@@ -286,7 +286,9 @@ function replicaOf(view: ServerView | undefined, chain: string): Replica | null 
   return null
 }
 
-/** A serving replica is named, with this very incarnation, by its configuration, and its session is not over. */
+/**
+ * A serving replica is named, with this very incarnation, by its configuration, and its session is not over.
+ */
 function checkServes({ chain, self, incarnation, alive, config }: Replica): void {
   must(
     'HandoffBeforeServing',

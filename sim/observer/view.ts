@@ -15,7 +15,9 @@ export interface CoordinatorView {
 /** One data server, as the observer sees it. */
 export interface ServerView {
   readonly name: string
-  /** Replicas of the running incarnation, other objects in each incarnation; null while the process is down. */
+  /**
+   * Replicas of the running incarnation, other objects in each incarnation; null while the process is down.
+   */
   readonly replicas: ReadonlyMap<ChainId, Replica> | null
   /** Time of the process's own clock, by which leases are counted. It runs on during a pause. */
   nowMs(): number

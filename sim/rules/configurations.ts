@@ -41,7 +41,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
 }
 
 /**
- * The only case in which a new incarnation serves without a handoff: a server that served before is back, and alone.
+ * The only case in which a new incarnation serves without a handoff: a server that served before is back, and
+ * alone.
  */
 function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   const served = new Set(servingMembers(before).map(({ server }) => server))

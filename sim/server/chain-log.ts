@@ -77,8 +77,8 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
   }
 
   /**
-   * The core's `durable` event once the records up to this position are synced; null: this incarnation wrote none
-   * that names a position.
+   * The core's `durable` event once the records up to this position are synced; null: this incarnation wrote
+   * none that names a position.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
     for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {

@@ -3,8 +3,8 @@ import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { DataServer } from '../../server/data-server.ts'
 
 /**
- * Further parts of one incarnation of a simulated data server: the Redis listener and its scripts. They are plugged
- * in from outside, so that the teaching page does not contain them.
+ * Further parts of one incarnation of a simulated data server: the Redis listener and its scripts. They are
+ * plugged in from outside, so that the teaching page does not contain them.
  */
 export interface ServerExtension {
   readonly procedures: Procedures

@@ -162,8 +162,8 @@ export class SimDataServer {
   }
 
   /**
-   * Ends this incarnation in good order: the server stops serving and leaves the cluster, and its process ends a
-   * little later.
+   * Ends this incarnation in good order: the server stops serving and leaves the cluster, and its process
+   * ends a little later.
    */
   stop(): void {
     const server = this.#server

@@ -11,8 +11,8 @@ import { HeldEntries } from './chain-log.ts'
 const INTERVAL_MS = 100
 
 /**
- * One incarnation of a data server's log on a simulated disk. Positions are those of the `SimLog`, which outlives
- * it.
+ * One incarnation of a data server's log on a simulated disk. Positions are those of the `SimLog`, which
+ * outlives it.
  */
 export class SimWal implements ServerWal, RecordWriter {
   readonly #disk: SimDisk

@@ -104,7 +104,8 @@ export class Nemesis {
   }
 
   /**
-   * Waits until every process answers at its http listener, but not for ever. @returns the time that took, in ms.
+   * Waits until every process answers at its http listener, but not for ever. @returns the time that took, in
+   * ms.
    */
   async #untilUp(signal: AbortSignal): Promise<number> {
     const { cluster } = this.#options

@@ -27,9 +27,9 @@ export const noReadings = (): ReadyCounts => ({ used: 0, warned: 0, torn: 0, not
 
 /**
  * The only writer of a configuration of several znodes (ZooKeeper §2.3). It deletes `ready`, writes all
- * znodes without waiting, and creates `ready` again. Each incarnation of the writer has znodes of its own, which
- * `ready` names: requests of a writer that has crashed may still be carried out, and nothing would order them
- * before those of the next incarnation.
+ * znodes without waiting, and creates `ready` again. Each incarnation of the writer has znodes of its own,
+ * which `ready` names: requests of a writer that has crashed may still be carried out, and nothing would
+ * order them before those of the next incarnation.
  */
 export class ReadyWriter {
   readonly #session: ZnodeSession

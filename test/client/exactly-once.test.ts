@@ -14,8 +14,8 @@ function rng(seed: number): () => number {
 }
 
 /**
- * Definite refusals, after which the write may be tried again. An expired session is not among them, because it
- * leaves doubt for ever.
+ * Definite refusals, after which the write may be tried again. An expired session is not among them, because
+ * it leaves doubt for ever.
  */
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
 

@@ -121,7 +121,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'a hello, at most {HELLO_BYTES_MAX} bytes',
       'the protocol version ({PROTOCOL_VERSION})',
     ],
-    'protocol/transport.ts': ['A body has at most {frameBytesMax} MiB'],
+    'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
     'server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
     'server/value-fan-out.ts': ['{PATIENCE_MS} ms after a position', 'asked again every {AGAIN_MS} ms'],

@@ -2,7 +2,9 @@ import type { Done, Operation, Target } from '../../compare/load/target.ts'
 import type { LoadTask, Loop } from '../../compare/load/task.ts'
 import { ycsb } from '../../compare/workloads.ts'
 
-/** Answers what was submitted in one iteration after `delayMs`, unless it stalls: then when the stall ends. */
+/**
+ * Answers what was submitted in one iteration after `delayMs`, unless it stalls: then when the stall ends.
+ */
 export class FakeTarget implements Target {
   readonly submitted: Operation[] = []
   inFlight = 0

@@ -1,4 +1,6 @@
-/** Random commands on hashes, sets, sorted sets and lists: `redis-server` and the listener answer the same. */
+/**
+ * Random commands on hashes, sets, sorted sets and lists: `redis-server` and the listener answer the same.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, replyEnd, startRealRedis } from '../support/redis-wire.ts'

@@ -72,7 +72,7 @@ function smallDisk(size: string): string | null {
 }
 
 test('a store is not created on a disk that is full: LMDB would end the process by a signal', async (context) => {
-  const store = new URL('../runtime/storage/lmdb-store.js', `file://${builtEntry()}`).href
+  const store = new URL('../server/storage/lmdb-store.js', `file://${builtEntry()}`).href
   const path = smallDisk('1m')
   if (path === null) return context.skip()
   try {

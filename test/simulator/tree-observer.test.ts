@@ -13,7 +13,10 @@ import { checkSuccession } from '../../sim/rules/configurations.ts'
 const OWNER: Owner = { member: 1, connection: 1 }
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
-/** Reads `n1 n2* n3-`, where `*` means not serving yet, `-` leaving, and `/2` another incarnation than the first. */
+/**
+ * Reads `n1 n2* n3-`, where `*` means not serving yet, `-` leaving, and `/2` another incarnation than the
+ * first.
+ */
 function config(epoch: number, members: string): ChainConfig {
   return {
     chain: asChainId('c0'),

@@ -26,8 +26,8 @@ export interface MemoryNetwork {
   break(a: string, b: string): void
   heal(a: string, b: string): void
   /**
-   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of payloads and
-   * reports.
+   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of payloads
+   * and reports.
    */
   pump(): number
 }

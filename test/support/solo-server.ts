@@ -1,6 +1,6 @@
 /**
- * One data server in this process, with everything in memory: the real cores and the real Redis listener, without
- * coordinators.
+ * One data server in this process, with everything in memory: the real cores and the real Redis listener,
+ * without coordinators.
  */
 
 import { MemoryStore } from '../../chain/memory-store.ts'

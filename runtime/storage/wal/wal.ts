@@ -195,8 +195,8 @@ export class Wal {
   }
 
   /**
-   * Adds a record to the log. All records of one iteration of the event loop are one write and, for `sync`, one
-   * fdatasync. Records that are appended while that runs go together with the next.
+   * Adds a record to the log. All records of one iteration of the event loop are one write and, for `sync`,
+   * one fdatasync. Records that are appended while that runs go together with the next.
    *
    * @param type - 0 to 255, opaque.
    * @param payload - copied at once.

@@ -46,8 +46,8 @@ export const isStoreWriting = (): boolean => openJobs > 0
 
 /**
  * Prepares and runs a job when all earlier ones have ended. So the stores of many chains, whose timers end
- * together, do not all encode in one iteration. A write is one transaction, and would survive a power cut when
- * this resolves.
+ * together, do not all encode in one iteration. A write is one transaction, and would survive a power cut
+ * when this resolves.
  */
 export function runInWriter(prepare: () => Promise<Job>): Promise<void> {
   openJobs++

@@ -37,9 +37,9 @@ const nameOf = ({ epoch, seq }: Pick<Entry, 'epoch' | 'seq'>) => `${epoch}/${seq
 const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
 
 /**
- * Numbers the states of the checker. Besides the reads that the model sends, the checker counts reads that nobody
- * sends: wherever a strong read would be answered at once, its answer counts as seen. So two reads that each
- * take no time are covered in every state, at every pair of replicas.
+ * Numbers the states of the checker. Besides the reads that the model sends, the checker counts reads that
+ * nobody sends: wherever a strong read would be answered at once, its answer counts as seen. So two reads
+ * that each take no time are covered in every state, at every pair of replicas.
  */
 export class Checker {
   readonly #records = new Interner<Record>()

@@ -126,8 +126,8 @@ export class Possible {
   }
 
   /**
-   * Reads from the coordinator's state which incarnation of each server is registered, and whether the configuration
-   * names it.
+   * Reads from the coordinator's state which incarnation of each server is registered, and whether the
+   * configuration names it.
    */
   #placesOf(tree: number): ServerIncarnations {
     const known = this.#places[tree]

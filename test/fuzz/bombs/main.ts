@@ -1,6 +1,6 @@
 /**
- * `npm run fuzz:bombs`: opens slow and greedy connections at every listener of a small cluster, one kind after
- * the other. It prints a table of what each kind costs: memory before, at most and after, the number of
+ * `npm run fuzz:bombs`: opens slow and greedy connections at every listener of a small cluster, one kind
+ * after the other. It prints a table of what each kind costs: memory before, at most and after, the number of
  * connections that are left, and how long a well-behaved client waited. `--only TEXT` chooses the kinds whose
  * line contains the text.
  */

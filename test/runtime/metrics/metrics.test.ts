@@ -149,7 +149,7 @@ test.each([
   ['a member that serves', status(), null],
   ['a spare', status({}, { replicas: [] }), null],
   ['no lease, but admitted', status({}, { leaseMs: 0 }), null],
-  ['not admitted', status({}, { admitted: false }), /have not admitted/],
+  ['not admitted', status({}, { admitted: false }), /is not registered/],
   ['a spare without room', status({}, { replicas: [], isFull: true }), /its disk is full/],
   ['a failed disk', status({}, { storage: 'EIO' }), /the disk failed: EIO/],
   ['joining', status({ role: 'joining' }), /c0: joining/],

@@ -26,7 +26,9 @@ const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_STEP, Arr
 
 const percent = (time: number) => `${(100 * time) / TIME_END}%`
 
-/** A history whose operations the visitor drags. The checker is silent until it is asked, or a bar changes. */
+/**
+ * A history whose operations the visitor drags. The checker is silent until it is asked, or a bar changes.
+ */
 export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePage()

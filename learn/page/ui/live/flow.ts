@@ -42,7 +42,8 @@ export function flowsOf(
 }
 
 /**
- * How much a number of a replica grows in a second. Null: it is another incarnation's, or one of the looks lacks it.
+ * How much a number of a replica grows in a second. Null: it is another incarnation's, or one of the looks
+ * lacks it.
  */
 export function growth(
   before: LiveSnapshot | null,
