@@ -119,7 +119,7 @@ describe('reaching the disk', () => {
   })
 
   test('a process that exits ends the batch that it has begun, and keeps its status', () => {
-    const module = pathToFileURL(join(builtEntry(), '../../runtime/storage/lmdb-store.js'))
+    const module = pathToFileURL(join(builtEntry(), '../../server/storage/lmdb-store.js'))
     const program = `
       const store = (await import('${module}')).openLmdbStore({ path: process.argv[1] })
       await store.flush()
