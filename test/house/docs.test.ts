@@ -5,10 +5,12 @@ import { expect, test } from 'vitest'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
-const PAGES = [
-  'README.md',
-  ...readdirSync(join(ROOT, 'docs')).flatMap((name) => (name.endsWith('.md') ? `docs/${name}` : [])),
-]
+const pagesIn = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder)).flatMap((name) => (name.endsWith('.md') ? join(folder, name) : []))
+const FOLDER_READMES = readdirSync(ROOT)
+  .map((folder) => join(folder, 'README.md'))
+  .filter((path) => existsSync(join(ROOT, path)))
+const PAGES = ['README.md', ...FOLDER_READMES, ...pagesIn('docs'), ...pagesIn('docs/architecture')]
 
 test.each(PAGES)('%s: links lead to files', (page) => {
   for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g))

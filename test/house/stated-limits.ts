@@ -14,29 +14,6 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'client/connect.ts': ['{TIMEOUT_MS} seconds by default'],
     'protocol/timers.ts': ['differ by less than {DRIFT_BOUND}%'],
   },
-  'docs/ARCHITECTURE.md': {
-    'chain/limits.ts': [
-      'share {linkBytesMax} MiB of unconfirmed',
-      "The heartbeat is the chain's, {heartbeatMs} ms",
-    ],
-    'protocol/slots.ts': ['There are {SLOT_COUNT} slots'],
-    'protocol/timers.ts': ['two clocks differ by less than {DRIFT_BOUND} %'],
-    'protocol/transport.ts': ['more than {queueBytesMax} MiB wait for it'],
-    'coordinator/process/snapshot-taker.ts': ['after {SNAPSHOT_ENTRIES} entries or {SNAPSHOT_BYTES} MiB'],
-    'server/data-server-options.ts': ['A tick comes every {TICK_MS} ms'],
-    'server/scheduler.ts': [
-      'a budget of {BUDGET_MS} ms',
-      'runs for {SLICE_MS} ms',
-      'is meant to take at most {PIECE_MS_MAX} ms',
-    ],
-    'server/storage/lmdb-store.ts': ['batches: {BATCH.bytes} MiB, {BATCH.keys} keys or {BATCH.delayMs} s'],
-    'runtime/storage/wal/segments.ts': ['{RESERVE_BYTES} KiB at a time'],
-    'runtime/storage/wal/wal.ts': [
-      '`interval` syncs every {intervalMs} ms',
-      'below {BLOCKING.bytesMax} KiB and syncs have taken less than {BLOCKING.msMax} ms',
-      'segments of {segmentBytesMax} MiB',
-    ],
-  },
   'docs/CHANGEFEED.md': {
     'chain/limits.ts': ['changes or {changesPageBytes} MiB)', 'keeps the newest {retainedBytesMax} MiB'],
     'client/chain-feed.ts': ['a page ({PAGE_CHANGES} changes'],
