@@ -11,7 +11,6 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   'session-timeout': [100, 3_600_000],
   'coordinator-tick': [0, 60_000],
   'join-rate': [1, 100],
-  'fan-out-bytes': [0, 1_000_000_000],
   cities: [1, Number.POSITIVE_INFINITY],
 }
 

@@ -61,21 +61,8 @@ export interface Transport {
    * does not know yet.
    */
   setAddress(peer: string, address: Address | null): void
-  /** Messages to many, if the network itself can multiply them. Absent: it cannot. */
-  readonly groups?: TransportGroups
   /** Writes what is queued if the peers still read, and closes every link and handle. No event follows. */
   close(): PromiseLike<void>
-}
-
-/**
- * Sends one message to many. It may overtake what `send` sends, and may be lost unnoticed, so it must make
- * sense by itself.
- */
-export interface TransportGroups {
-  /** Lets this node hear, by `onPayload`, what others send to the group. */
-  join(group: string): void
-  /** @returns false if nothing was sent, because the payload is too long or too much waits. */
-  send(group: string, payload: Uint8Array): boolean
 }
 
 /**

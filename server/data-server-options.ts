@@ -17,8 +17,6 @@ export interface DataServerOptions {
   readonly limits?: Partial<ChainLimits>
   /** Default: none. */
   readonly procedures?: Procedures
-  /** The head sends entries of this size and above to every member at once (CRAQ §4.2). Default: null. */
-  readonly fanOutBytes?: number | null
   /** Interval of retries, heartbeats and expiry. Default: 105; 25 for a quorum, which counts in ticks. */
   readonly tickMs?: number
   /** Whether ticks are rarer while nothing is to do. Default: true. */

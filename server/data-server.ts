@@ -5,7 +5,6 @@
  * real one.
  */
 
-import type { ReplicaEvent } from '../chain/events.ts'
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import { noProcedures } from '../chain/procedures.ts'
 import type { Replica } from '../chain/state.ts'
@@ -37,7 +36,6 @@ import { Scheduler } from './scheduler.ts'
 import { SlowHolders } from './slow-holders.ts'
 import { DeferredStore } from './storage/deferred-store.ts'
 import { Ticker } from './ticker.ts'
-import { ValueFanOut } from './value-fan-out.ts'
 
 const DONE = Promise.resolve()
 
@@ -70,7 +68,6 @@ export class DataServer {
   readonly #parts: HostServer
   readonly #shares: LinkShares
   readonly #outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
-  readonly #fanOut: ValueFanOut
   readonly #listener: ClientListener
   #address: Address | null = null
   #ticker: Ticker | null = null
@@ -129,7 +126,6 @@ export class DataServer {
     this.durability = new LogDurability(wal, options.fsync)
     this.#log = new ChainLog(wal, writer)
     this.#iteration = this.#openTurn()
-    this.#fanOut = this.#openFanOut()
     this.listeners = new ListenerTalk({
       self: this.id,
       view: this.view,
@@ -142,7 +138,6 @@ export class DataServer {
       replicas: this.#replicas,
       clients: this.#listener,
       listeners: this.listeners,
-      fanOut: this.#fanOut,
       iteration: this.#iteration,
       logger: ports.logger,
       scheduler: this.scheduler,
@@ -158,7 +153,7 @@ export class DataServer {
       scheduler: this.scheduler,
       tellChain: (chain, to, message) => this.#tellChain(chain, to, message),
       isSynced: () => this.durability.policy === 'sync',
-      peers: (options.fanOutBytes ?? null) === null ? this.#outgoing : this.#fanOut,
+      peers: this.#outgoing,
       logger: ports.logger,
       onReport: options.onReport,
       onStorageFailed: (error) => this.failStorage(error),
@@ -185,7 +180,6 @@ export class DataServer {
   /** Begins to take part. @param address - where peers and clients dial; null where names are enough. */
   listen(carrier: Carrier, address: Address | null): void {
     this.#outgoing.carrier = carrier
-    for (const chain of this.#replicas.keys()) carrier.hearAll?.(chain)
     this.#address = address
     this.#ticker = new Ticker(this.#ports.timers, tickMsOf(this.#options), () => this.#onTick())
   }
@@ -226,7 +220,6 @@ export class DataServer {
       procedures: this.#options.procedures ?? noProcedures,
       server: this.#parts,
     })
-    this.#outgoing.carrier.hearAll?.(chain)
     this.#replicas.add(hosted)
     return hosted
   }
@@ -313,23 +306,6 @@ export class DataServer {
     }
   }
 
-  #openFanOut(): ValueFanOut {
-    // A timer may release what was held back, so the replica is told the time as well.
-    const late = (chain: ChainId, event: ReplicaEvent) =>
-      this.#closed || this.#replicas.stepChain(chain, event)
-    return new ValueFanOut({
-      self: this.id,
-      minBytes: this.#options.fanOutBytes ?? Number.POSITIVE_INFINITY,
-      timers: this.#ports.timers,
-      replica: (chain) => this.replica(chain),
-      send: (to, chain, message) => this.#outgoing.toServer(to, chain, message),
-      sendToAll: (chain, message) => this.#outgoing.carrier.toAll?.(chain, message) ?? false,
-      deliver: (from, chain, message) => this.#replicas.get(chain)?.step({ type: 'message', from, message }),
-      deliverLate: (from, chain, message) => late(chain, { type: 'message', from, message }),
-      broke: (server, chain) => late(chain, { type: 'peer-down', server }),
-    })
-  }
-
   /** Tells every replica what time it is, before something that has arrived is handled. */
   tellTime(): void {
     const nowMs = this.#replicas.tellTime()
@@ -342,14 +318,12 @@ export class DataServer {
     const server = asServerId(peer)
     this.incoming.onDown(peer)
     this.#listener.onClientDown(peer)
-    this.#fanOut.onDown(server)
     this.#replicas.stepAll({ type: 'peer-down', server })
   }
 
   #onTick(): 'idle' | 'busy' {
     this.#log.writeHints()
     for (const { store } of this.#replicas.values()) store.catchUp()
-    this.#fanOut.tick()
     if (this.#listener.mapHolders.tick()) this.#iteration.schedule()
     this.#replicas.confirmDurable(this.#log) // also what was held back for a store that did not keep up
     this.#replicas.stepAll({ type: 'tick' })
@@ -492,7 +466,6 @@ export class DataServer {
     this.incoming.close()
     this.#iteration.endLast()
     this.#closed = true
-    this.#fanOut.close()
     this.#ticker?.cancel()
     await this.#outgoing.carrier.close()
     if (this.#storageError === null) for (const { store } of this.#replicas.values()) await store.close()

@@ -19,9 +19,8 @@ import type { HostedReplicas } from './hosted-replicas.ts'
 import type { Iteration } from './iteration.ts'
 import { LISTENERS, type ListenerTalk } from './listener-talk.ts'
 import type { Outgoing } from './outgoing.ts'
-import { type HostedReplica, ReplicaHost } from './replica-host.ts'
+import type { HostedReplica } from './replica-host.ts'
 import type { Scheduler, WorkQueue } from './scheduler.ts'
-import type { ValueFanOut } from './value-fan-out.ts'
 
 /** A stranger may send a cluster id of any length. This much of it is repeated in errors. */
 const NAME_SHOWN = 64
@@ -34,7 +33,6 @@ interface IncomingOptions {
   readonly replicas: HostedReplicas
   readonly clients: ClientListener
   readonly listeners: ListenerTalk
-  readonly fanOut: ValueFanOut
   readonly iteration: Iteration
   readonly scheduler: Scheduler
   readonly outgoing: Outgoing
@@ -160,13 +158,9 @@ export class Incoming {
   }
 
   #onChainMessage(from: ServerId, chain: ChainId, message: ChainMessage): void {
-    const { replicas, listeners, fanOut } = this.#options
+    const { replicas, listeners } = this.#options
     if (chain === LISTENERS) return listeners.hear(message)
-    const hosted = replicas.get(chain)
-    // Another server may fan its values out although this one does not.
-    if (hosted instanceof ReplicaHost && (message.type === 'other' || fanOut.isHolding))
-      fanOut.receive(from, chain, message)
-    else hosted?.step({ type: 'message', from, message })
+    replicas.get(chain)?.step({ type: 'message', from, message })
   }
 
   /** A neighbour has sent what this server cannot read. The transport closes its connection next. */

@@ -8,7 +8,7 @@ import { type ChainItem, encodeChainPayloads } from '../protocol/codec/chain-cod
 import { encodeServerPayloads } from '../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../protocol/message-bytes.ts'
-import { TRANSPORT_LIMITS, type Transport, type TransportGroups } from '../protocol/transport.ts'
+import { TRANSPORT_LIMITS, type Transport } from '../protocol/transport.ts'
 import type { Carrier, Traffic } from './ports.ts'
 
 /**
@@ -175,7 +175,6 @@ export const carrierOver = (
     }
   },
   toClient: (to, messages) => encodeServerPayloads(messages).every((payload) => transport.send(to, payload)),
-  ...(transport.groups !== undefined && toGroups(transport.groups, clusterId, sent)),
   waitingBytes: (to) => transport.waitingBytes(to),
   setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
   refuse: (client, reason) => transport.refuse?.(client, reason),
@@ -188,19 +187,3 @@ const refusalOf = ({ length }: Uint8Array): string =>
   length > TRANSPORT_LIMITS.frameBytesMax
     ? `a payload has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
     : `its queue has no room for ${length} bytes, or its address is not known`
-
-const toGroups = (
-  groups: TransportGroups,
-  clusterId: string,
-  sent: Sent,
-): Pick<Carrier, 'toAll' | 'hearAll'> => ({
-  toAll: (chain, message) => {
-    const [payload] = encodeChainPayloads([{ chain, message }], clusterId)
-    if (payload === undefined || !groups.send(chain, payload)) return false
-    sent.messages++
-    sent.payloads++
-    sent.bytes += payload.length
-    return true
-  },
-  hearAll: (chain) => groups.join(chain),
-})

@@ -1,7 +1,6 @@
 /** The ports through which a data server uses its world: a real one (`openDataServer`) or the simulator's. */
 import type { LogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { ChainItem } from '../protocol/codec/chain-codec.ts'
@@ -121,13 +120,6 @@ export interface Carrier {
   toServer(to: ServerId, items: readonly ChainItem[]): void
   /** @returns false if this client is gone, or too slow and about to be cut off. */
   toClient(to: string, messages: readonly ServerMessage[]): boolean
-  /**
-   * Sends one message to all servers that host the chain, if the network multiplies. It may overtake other
-   * messages or be lost. @returns false if it was not sent.
-   */
-  toAll?(chain: ChainId, message: ChainMessage): boolean
-  /** Begins to hear what is sent to all servers of the chain. */
-  hearAll?(chain: ChainId): void
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
   /** Stops or resumes reading from a client. Absent: the network cannot hold a sender back. */

@@ -58,8 +58,6 @@ interface ServerProcessOptions {
   readonly transport: string
   /** See `copyShare` of the chain's limits. Default: that of the chain. */
   readonly joinRate?: number
-  /** The head sends entries of at least this size to all members at once. Default: null, it never does. */
-  readonly fanOutBytes?: number | null
   /** Port of the Redis listener; 0 takes a free one; null: there is no listener. */
   readonly redisPort?: number | null
   /**
@@ -110,7 +108,6 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     clusterId: cluster.clusterId,
     fsync: FSYNC[durability],
     replication,
-    fanOutBytes: options.fanOutBytes ?? null,
     ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
     ...(makeHost !== null && { makeHost }),
     procedures: proceduresOf(programs),

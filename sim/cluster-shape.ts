@@ -60,10 +60,6 @@ export interface ClusterShape {
   readonly pace: number
   /** Whether data servers tick less often while they have nothing to do, as real ones do. */
   readonly rests: boolean
-  /** See the option of a data server. */
-  readonly fanOutBytes: number | null
-  /** True: the network brings one message to all servers that host a chain. */
-  readonly multiplies: boolean
   /** Clients of the coordinators' tree, and how long they rest between two operations: from, to. */
   readonly znodeClients: number
   readonly znodeThinkMs: readonly [number, number]
@@ -96,8 +92,6 @@ export const SMALL_CLUSTER: ClusterShape = {
   iterationUs: 0,
   pace: 1,
   rests: false,
-  fanOutBytes: null,
-  multiplies: false,
   znodeClients: 0,
   znodeThinkMs: [50, 800],
 }

@@ -212,7 +212,7 @@ export class SimCluster extends World {
   /** Another data server, on an empty disk. It does not run yet. */
   addServer(): SimDataServer {
     const { retainedBytesMax, pace, sessionTimeoutMs, durability, replication } = this.shape
-    const { codec, fanOutBytes, multiplies } = this.shape
+    const { codec } = this.shape
     const { makeReplica, onFailure } = this.#options
     const process = this.addProcess(`n${this.servers.length + 1}`)
     const server = new SimDataServer({
@@ -223,14 +223,12 @@ export class SimCluster extends World {
       sessionTimeoutMs: this.shape.followsTimeout ? null : sessionTimeoutMs,
       durability,
       codec,
-      multiplies,
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { makeHost: this.copies.makeHost, batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeReplica === undefined ? {} : { makeHost: makeReplica }),
       settings: {
         replication,
-        fanOutBytes,
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
         limits: {

@@ -2,12 +2,11 @@ import type { Msg, NatsConnection } from 'nats'
 import { ANYBODY } from '../protocol/access.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
-import type { Transport, TransportEvents, TransportGroups, TransportLimits } from '../protocol/transport.ts'
+import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { connectNats } from './nats-connect.ts'
 import { encodeBye, encodeMessage } from './nats-envelope.ts'
-import { NatsGroups } from './nats-groups.ts'
 import { NatsInbox } from './nats-inbox.ts'
 import { withoutSecrets } from './nats-url.ts'
 
@@ -72,7 +71,6 @@ class NatsTransport implements Transport {
   readonly #limits: TransportLimits
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
-  readonly #groups: NatsGroups
   readonly #flusher = new IterationFlusher()
   readonly #sweeper: NodeJS.Timeout
   readonly #streams = new Map<string, Stream>()
@@ -105,14 +103,6 @@ class NatsTransport implements Transport {
       },
       onProtocolError: (reason) => this.#onProtocolError(reason),
     })
-    this.#groups = new NatsGroups({
-      connection,
-      self: options.self,
-      cluster: options.cluster,
-      frameBytesMax: this.#limits.frameBytesMax,
-      onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
-      onProtocolError: (reason) => this.#onProtocolError(reason),
-    })
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
     void this.#watch().catch(rethrow)
   }
@@ -126,20 +116,6 @@ class NatsTransport implements Transport {
       callback: (_, message) => this.#guard(() => this.#onNobodyListens(message)),
     })
     await this.#connection.flush() // from here on, messages of peers reach us
-  }
-
-  readonly groups: TransportGroups = {
-    join: (group) => this.#groups.join(group, (run) => this.#guard(run)),
-    send: (group, payload) => {
-      const waiting = this.waitingBytes()
-      const fits =
-        payload.length <= this.#limits.frameBytesMax &&
-        (waiting === 0 || waiting + payload.length <= this.#limits.queueBytesMax)
-      if (!fits || this.#closed || !this.#connected || this.#connection.isClosed()) return false
-      this.#unconfirmedBytes += this.#groups.publish(group, payload, this.#payloadBytesMax)
-      this.#confirm()
-      return true
-    },
   }
 
   get #payloadBytesMax(): number {
@@ -308,7 +284,6 @@ class NatsTransport implements Transport {
   #sweep(): void {
     const nowMs = performance.now()
     this.#inbox.sweep(nowMs)
-    this.#groups.sweep(nowMs)
     for (const { peer, usedMs } of this.#streams.values()) if (nowMs - usedMs > IDLE_MS) this.#endStream(peer)
   }
 

@@ -36,9 +36,6 @@ export const serverCommand = command({
       10,
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
     ),
-    'fan-out-bytes': number(
-      'Writes of so many bytes go from the head to all members at once, and only their positions down the chain (CRAQ, section 4.2). Default: none. Give all servers the same',
-    ),
     ...coordinatorOption,
     ...clusterOption,
     ...transportOption,
@@ -70,7 +67,6 @@ export const serverCommand = command({
         clusterName: args.cluster,
         transport: args.transport,
         joinRate: args['join-rate'] / 100,
-        fanOutBytes: args['fan-out-bytes'] ?? null,
         redisPort: args['redis-port'] ?? null,
         redisReplicaPort: args['redis-replica-port'] ?? null,
         redisProxy: args['redis-proxy'],

@@ -80,13 +80,6 @@ const FLAVOURS = {
     onlyIfNamed: true,
     ways: CRAQ_WAYS,
   },
-  'fan-out': {
-    title: 'Catenary, values fanned out',
-    says: 'the head sends values of 1 KB and more to all members (--fan-out-bytes 1024)',
-    onlyIfNamed: true,
-    env: { CATENARY_FAN_OUT_BYTES: '1024' },
-    ways: CRAQ_WAYS,
-  },
   redis: {
     title: 'Catenary through its Redis listener',
     says: 'GET at every replica, SET at the head (--redis-port)',

@@ -59,11 +59,9 @@ interface SimDataServerOptions {
    * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'fanOutBytes' | 'tickMs' | 'rests'>
+  readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'tickMs' | 'rests'>
   /** Makes what keeps the copies alike, anew for each incarnation. Default: a chain. */
   readonly makeHost?: (process: SimProcess) => MakeHost
-  /** True: the network brings one message to all servers that host a chain. Default: false. */
-  readonly multiplies?: boolean
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
   /** True: messages and log records are encoded and decoded. Default: false. */
@@ -434,14 +432,6 @@ export class SimDataServer {
         transport.send(to, codec ? encodeServerBatch(messages) : { type: 'server', messages }, true)
         return true
       },
-      ...(this.#options.multiplies === true && {
-        toAll: (chain, message) => {
-          const members = this.#server?.view.config(chain)?.members ?? []
-          const items = [{ chain, message }]
-          for (const { server } of members) if (server !== this.id) tell(server, items)
-          return true
-        },
-      }),
       flush: () => {},
       setAddress: () => {},
       close: () => Promise.resolve(),

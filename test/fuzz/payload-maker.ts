@@ -3,7 +3,6 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientMessage, RequestIdentity } from '../../protocol/client-messages.ts'
 import { type ChainItem, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
-import { encodeFanOut, type FanOutMessage } from '../../protocol/codec/fan-out-codec.ts'
 import type { Condition, Expiry, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
@@ -354,34 +353,7 @@ export class PayloadMaker {
       case 'config-request':
         return { type, epoch }
       case 'other':
-        return {
-          type,
-          epoch,
-          payload: rng.chance(0.5) ? this.noise() : encodeFanOut(this.#chain(), this.#fanOut(epoch)),
-        }
-    }
-  }
-
-  #fanOut(epoch: number): FanOutMessage {
-    const type = this.#rng.pick(['values', 'thin-append', 'wanted', 'gone'] as const)
-    switch (type) {
-      case 'values':
-        return { type, entries: this.#entries() }
-      case 'wanted':
-        return { type, positions: [this.#position(), this.#position()] }
-      case 'gone':
-        return { type }
-      case 'thin-append': {
-        const entries = this.#entries()
-        const append = { type: 'append', epoch: asEpoch(epoch), attempt: this.#number(), entries } as const
-        const rest = {
-          previous: this.#position(),
-          upstreamDurable: asSeq(0),
-          commit: asSeq(0),
-          sentAt: asMillis(1),
-        }
-        return { type, append: { ...append, ...rest }, thinned: entries.map(({ seq }) => seq) }
-      }
+        return { type, epoch, payload: this.noise() }
     }
   }
 }

@@ -101,7 +101,6 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
     'server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
-    'server/value-fan-out.ts': ['{PATIENCE_MS} ms after a position', 'asked again every {AGAIN_MS} ms'],
     'transport/tcp.ts': ['The hello has {HELLO_TIMEOUT_MS} seconds', 'there are at most {STRANGERS_MAX}.'],
   },
   'docs/REDIS.md': {

@@ -28,14 +28,10 @@ const MIB = 1024 * 1024
 /** All sizes of the real servers, 64 times smaller. */
 const SCALE = 64
 
-test.each([
-  ['down the chain', {}],
-  ['to all members at once', { fanOutBytes: 1024 }],
-])('24 chains of three servers take three of the largest values each, %s', async (_, options) => {
+test('24 chains of three servers take three of the largest values each', async () => {
   const servers = await start({
     servers: 3,
     chains: 24,
-    ...options,
     limits: {
       valueBytesMax: (8 * MIB) / SCALE,
       appendBytesMax: MIB / SCALE,

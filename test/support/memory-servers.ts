@@ -31,7 +31,6 @@ export async function startMemoryServers(options: {
   readonly chains: number
   readonly limits?: Partial<ChainLimits>
   readonly transport?: Partial<TransportLimits>
-  readonly fanOutBytes?: number
 }): Promise<MemoryServers> {
   const network = createMemoryNetwork({ limits: options.transport ?? {} })
   const broken: string[] = []
@@ -40,7 +39,7 @@ export async function startMemoryServers(options: {
   }
   const ids = Array.from({ length: options.servers }, (_, i) => asServerId(`n${i + 1}`))
   const servers = ids.map((id) => {
-    const { limits = {}, fanOutBytes = null } = options
+    const { limits = {} } = options
     const server = new DataServer(
       {
         id,
@@ -48,7 +47,6 @@ export async function startMemoryServers(options: {
         clusterId: 'memory',
         fsync: 'never',
         limits,
-        fanOutBytes,
         procedures: runProgram,
         onReport: () => {},
         onStorageFailed: onBug,

@@ -146,27 +146,6 @@ describe('with a broker of small payloads', () => {
     await Promise.all(nodes.map((node) => node.close()))
   })
 
-  test('one message reaches all who have joined a group, and its sender not', async () => {
-    const ears = [new Ear(), new Ear(), new Ear()] as const
-    const nodes = await Promise.all(ears.map((ear, i) => openNode(`n${i + 1}`, ear, 'group')))
-    const [n1, n2, n3] = nodes
-    for (const node of nodes) node.groups?.join('c0')
-    // What goes to a node afterwards says that its subscription has come.
-    for (const node of [n2, n3]) node?.send('n1', numbered(0))
-    await ears[0].until('both are there', () => ears[0].payloads.length === 2)
-    const payload = new Uint8Array(100_000).map((_, n) => n * 7)
-    expect(n1?.groups?.send('c0', payload)).toBe(true)
-    expect(n1?.groups?.send('c1', payload)).toBe(true) // nobody hears it
-    for (const ear of [ears[1], ears[2]]) {
-      await ear.until('the payload', () => ear.payloads.length === 1)
-      expect(Buffer.compare(ear.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
-      expect(ear.payloads[0]?.from).toBe('n1')
-      expect(ear.downs).toEqual([])
-    }
-    expect(ears[0].payloads).toHaveLength(2)
-    await Promise.all(nodes.map((node) => node.close()))
-  })
-
   test('a peer that is not there is reported, because the broker says so', async () => {
     const ear = new Ear()
     const n1 = await openNode('n1', ear, 'alone')
