@@ -154,6 +154,7 @@ export class KeyspaceEvents implements ChangeListener {
     this.#sinceMs = ports.timers.nowMs()
     // Where there are no events at all, a subscriber of `*` only wants what is published.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
+    // Rule: silent-subscriber
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
   }
 

@@ -133,6 +133,7 @@ export class ProxyStore implements RedisStore {
 
   /** Each connection has its own lane in the client, so no connection waits for the writes of another. */
   openLane(): WriteLane {
+    // Rule: proxy-reorders
     const lanes = [this.#nextLane++]
     return new ProxyLane({
       local: this.#local.openLane(),

@@ -140,10 +140,11 @@ export class Tracking implements ChangeListener {
         readers = new Map()
         this.#readers.set(key, readers)
       }
-      // The oldest read counts: the client may still keep the reply of another command on this key.
       const earlier = readers.get(reader)
       if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
-      readers.set(reader, Math.min(at, earlier ?? at))
+      // The oldest read counts: the client may still keep the reply of another command on this key.
+      // Rule: second-read-hides-change
+      if (earlier === undefined || at < earlier) readers.set(reader, at)
     }
     while (this.#readBytes > this.#readBytesMax) {
       const [oldest] = this.#readers
@@ -219,6 +220,7 @@ export class Tracking implements ChangeListener {
 
   onTick(): void {
     const { changes, ports } = this.#listener
+    // Rule: silent-tracking
     if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
   }
 

@@ -257,6 +257,7 @@ export class CoordinatorSession {
     this.#setState('connected')
   }
 
+  // Rule: watches-lost-on-the-way
   #setWatches(portion: WatchPortion): void {
     // Use the older request whenever it is enough: ZooKeeper only has the other one since 3.6.
     const stays = portion.persistent.length + portion.persistentRecursive.length > 0

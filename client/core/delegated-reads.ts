@@ -118,7 +118,9 @@ function prolong(
   const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND)
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
-  if (known !== undefined && known.untilMs > nowMs && known.recalls === recalls) {
+  // Rule: lost-recall-forgotten
+  const hasAllRecalls = known?.recalls === recalls
+  if (known !== undefined && known.untilMs > nowMs && hasAllRecalls) {
     known.untilMs = Math.max(known.untilMs, untilMs)
     return known
   }
@@ -136,6 +138,7 @@ export function onRecall(
 ): void {
   const time = state.delegations.get(nameOf(from, chain))
   if (time !== undefined) time.recalls++
+  // Rule: recall-ignored
   state.cache?.take(key)
   out.send(from, { type: 'returned', call, chain, key })
 }

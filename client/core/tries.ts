@@ -63,6 +63,7 @@ function findChain(
   const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
   const isMoved = chain !== request.chain || apart !== null
   // Other chains know nothing of the earlier tries, so the write could happen twice there.
+  // Rule: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} has been removed, and with it what became of an earlier try`
@@ -74,11 +75,16 @@ function findChain(
     fail(state, request, { code: 'CROSS_CHAIN', message: apart }, out)
     return false
   }
-  if (!isMoved) return true
+  if (isMoved) assignToChain(state, request, chain)
+  return true
+}
+
+/** The request gets a new identity in that chain's session, but keeps its positions in its lanes. */
+// Rule: order-ends-at-chain
+function assignToChain(state: ClientState, request: Request, chain: ChainId): void {
   dropIdentity(state, request)
   request.chain = chain
   request.session = sessionOf(state, chain)
-  return true
 }
 
 /** Whether a caller has chosen this chain by a map that is old now, and so has to choose again. */

@@ -45,6 +45,7 @@ const RULES: readonly Rule[] = [
 
 /** The next step of one chain, or null where nothing is to be done now. */
 export function nextChange(chain: ChainCase): Change | null {
+  // Rule: last-one-dropped
   if (chain.liveServing.length === 0) return markServing(chain) ?? comeBack(chain)
   for (const rule of RULES) {
     const change = rule(chain)
@@ -142,7 +143,9 @@ function dropLeft(chain: ChainCase): Change | null {
   const { config } = chain
   const left = config.members.find((member) => {
     const said = stateOf(chain, member)
-    return member.leaving && (said === 'left' || said === 'failed') && othersServing(chain, member).length > 0
+    // Rule: dropped-before-it-left
+    const hasStopped = said === 'left' || said === 'failed'
+    return member.leaving && hasStopped && othersServing(chain, member).length > 0
   })
   if (!left) return null
   return {
@@ -168,9 +171,11 @@ function tendJoiner(chain: ChainCase): Change | null {
   if (stayingMembers(chain).length >= wantedOf(chain) && !takesPlace(chain, joining))
     return cancel('is no longer needed')
   if (said !== 'synced') return null
+  // Rule: joiner-serves-at-once
+  const appended = { ...joining, serving: false, leaving: false }
   return {
     step: 'append',
-    members: [...config.members, { ...joining, serving: false, leaving: false }],
+    members: [...config.members, appended],
     joining: null,
     reason: `${joining.server} has caught up: appended to ${config.chain}, to serve once it is handed off to`,
   }

@@ -49,6 +49,7 @@ export function takesPlace(chain: ChainCase, joiner: Joiner): boolean {
  * Makes another member the head, by order of an operator: the chain turns until that member is the first.
  * It waits for a move of slots, in which the head appends entries for the other chain.
  */
+// Rule: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {
   const { config, state, view } = chain
   const next = view.orders.heads.get(config.chain)

@@ -168,11 +168,14 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
  * up. It counts only if the old chain has the same configuration as then: in between, its members may have
  * forgotten in a power cut that they had given up anything, and have gone on.
  */
+// Rule: moved-before-whole
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
   [from, to].every((config) =>
     config.members.every((member) => {
       const took = validReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
-      return took?.move === move.number && took.epoch === from.epoch
+      if (took?.move !== move.number) return false
+      // Rule: map-without-epoch
+      return took.epoch === from.epoch
     }),
   )
 

@@ -16,11 +16,9 @@ export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntri
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
   // The reply waits for all writes: what we acknowledge must be durable, even if an earlier message brought
   // it.
-  out.send(
-    from,
-    { type: 'append-reply', term: raft.term, round: message.round, outcome },
-    afterAllWrites(raft),
-  )
+  // Rule: acks-before-the-disk
+  const afterWrite = afterAllWrites(raft)
+  out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)
 }
 
 /** `null` if our log agrees with the leader's at `prevIndex`. */
@@ -52,6 +50,7 @@ function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: 
  * Counts the entries that we hold already. A late message may be a prefix of later ones, and must not
  * truncate what it does not contradict.
  */
+// Rule: truncates-what-matches
 function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
   let held = 0
   for (const entry of entries) {

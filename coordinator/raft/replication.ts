@@ -210,7 +210,9 @@ export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void
       voter === raft.self ? durableLast : (leader.progress.get(voter)?.match ?? 0),
     ),
   )
-  if (reached <= raft.commit || raft.log.termAt(reached) !== raft.term) return
+  if (reached <= raft.commit) return
+  // Rule: commits-older-terms
+  if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
   replicateToAll(raft, leader, out) // tells the followers at once: their clients wait for it, too
 }

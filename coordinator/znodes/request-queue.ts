@@ -252,6 +252,7 @@ export class RequestQueue {
     const { request } = item
     if (request === null) return
     if (isWriteRequest(request)) {
+      // Rule: writes-overtake-syncs
       if (connection.syncs > 0) return
       this.#forward(connection, item, request)
     } else if (request.type === 'sync') {
@@ -281,6 +282,7 @@ export class RequestQueue {
     const inTurn = zxid === this.#tree.zxid && zxid > this.#firedZxid
     invariant('WatchBeforeRead', inTurn, () => `heard of ${zxid} at ${this.#tree.zxid}`)
     this.#firedZxid = zxid
+    // Rule: watch-after-reply
     for (const change of result.changes) this.#watches.fire(change, this.#notify)
     const asker =
       command.owner?.member === this.#member ? this.#connections.get(command.owner.connection) : undefined
@@ -353,7 +355,9 @@ export class RequestQueue {
    */
   #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
     connection.opening = null
-    if (result.opened === 0n || result.zxid <= connection.zxid) {
+    // Rule: session-of-a-lost-history
+    const hasSeenMore = result.zxid <= connection.zxid
+    if (result.opened === 0n || hasSeenMore) {
       // The session has moved on already. Say nothing, or the client would believe that it is over.
       if (result.err !== ZK_ERRORS.SessionMoved) this.#out.refused(connection.id)
       this.#close(connection)
