@@ -1,8 +1,8 @@
 import { type Entry, resultBytes } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { rewindExpiry } from './background-state.ts'
-import { recallFor } from './delegations.ts'
+import { rewindExpiry } from './background/background-state.ts'
+import { recallFor } from './client-caches/delegations.ts'
 import type { Outbox } from './events.ts'
 import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
 

@@ -3,16 +3,17 @@
  */
 import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
 import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
-import { newBackground } from './background-state.ts'
-import { abandonChanges } from './changes.ts'
+import { newBackground } from './background/background-state.ts'
+import { abandonChanges } from './changefeed/changes.ts'
+import { recallAll } from './client-caches/delegations.ts'
 import { recommit } from './commit.ts'
-import { recallAll } from './delegations.ts'
 import type { ClientRequest, DeferredEvent, Outbox } from './events.ts'
 import { relinkUpstream } from './link-upstream.ts'
-import { releaseParked, takeEarly } from './parked.ts'
+import { releaseParked, takeEarly } from './parking/parked.ts'
 import { abandonReads, forgetQuestion } from './read-path.ts'
 import { onRead } from './read-request.ts'
-import { foreignKeys } from './slot-target.ts'
+import { isDamaged, unreadText } from './recovery/corruption.ts'
+import { foreignKeys } from './slots/slot-target.ts'
 import {
   isHead,
   isJoiner,
@@ -24,7 +25,6 @@ import {
   targetOf,
   yields,
 } from './state.ts'
-import { isDamaged, unreadText } from './unread.ts'
 import { abandonWrites, onWrite } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {

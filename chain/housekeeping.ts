@@ -1,19 +1,19 @@
 /** Everything that time alone causes: retries, heartbeats, suspicion, and the start of background work. */
 import { asMillis } from '../protocol/ids.ts'
-import { allowBackgroundWork, hasBackgroundWork } from './background.ts'
-import { giveUpChanges } from './changes.ts'
+import { allowBackgroundWork, hasBackgroundWork } from './background/background.ts'
+import { giveUpChanges } from './changefeed/changes.ts'
 import { takeUp } from './configuration.ts'
 import type { Outbox } from './events.ts'
-import { forgetUnwantedReads } from './expiry-reads.ts'
-import { endsItsWork } from './leaving.ts'
+import { forgetUnwantedReads } from './expiry/expiry-reads.ts'
+import { endsItsWork } from './leaving/leaving.ts'
 import { advance, relinkUpstream, requestLink } from './link-upstream.ts'
-import { giveUpParked, takeEarly } from './parked.ts'
+import { giveUpParked, takeEarly } from './parking/parked.ts'
 import { repeatQuestion } from './read-path.ts'
-import { sendSlotsQuery } from './slot-reads.ts'
-import { sweepSlots } from './slot-target.ts'
+import { forgetUnread } from './recovery/corruption.ts'
+import { sendSlotsQuery } from './slots/slot-reads.ts'
+import { sweepSlots } from './slots/slot-target.ts'
 import { isHead, type Replica, targetOf, yields } from './state.ts'
-import { forgetUnread } from './unread.ts'
-import { giveUpBehindReads } from './weak-reads.ts'
+import { giveUpBehindReads } from './weak-reads/weak-reads.ts'
 
 export function onTick(replica: Replica, out: Outbox): void {
   if (replica.delegations.count > 0) {

@@ -9,9 +9,9 @@ import { invariant } from '../protocol/invariants.ts'
 import { learnCommit } from './commit.ts'
 import type { Outbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
-import { beginOutgoing, rewindOutgoing } from './snapshot-outgoing.ts'
+import { hasGivenUp } from './recovery/corruption.ts'
+import { beginOutgoing, rewindOutgoing } from './recovery/snapshot-outgoing.ts'
 import { chainDurableOf, type DownstreamLink, isTail, type Replica, targetOf } from './state.ts'
-import { hasGivenUp } from './unread.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>

@@ -9,10 +9,10 @@ import { invariant } from '../protocol/invariants.ts'
 import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
 import { answerHeldBarriers } from './read-path.ts'
-import { persistRewrite } from './rewrite.ts'
-import { advanceIncoming, beginIncoming, storePage } from './snapshot-incoming.ts'
+import { hasGivenUp, isDamaged } from './recovery/corruption.ts'
+import { persistRewrite } from './recovery/rewrite.ts'
+import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
 import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
-import { hasGivenUp, isDamaged } from './unread.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>

@@ -21,7 +21,7 @@ import {
   samePosition,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { KEPT_TOGETHER, KeptEntries } from './kept-entries.ts'
+import { KEPT_TOGETHER, KeptEntries } from './store/kept-entries.ts'
 
 /** A version above the commit watermark. */
 export interface DirtyVersion {

@@ -1,10 +1,10 @@
 /** Takes a read in: it is refused, or goes to the strong path (`read-path.ts`) or the weak one. */
 import type { Failure, ReadCommand } from '../protocol/commands.ts'
+import { failure, refuseReadFields } from './commands/refusals.ts'
 import type { ClearedRead, ClientRead, Outbox } from './events.ts'
 import { answerClean, answerHere, isStillCleared, mayAnswerHere, strongRead } from './read-path.ts'
-import { failure, refuseReadFields } from './refusals.ts'
 import { isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
-import { holdsToken, weakRead } from './weak-reads.ts'
+import { holdsToken, weakRead } from './weak-reads/weak-reads.ts'
 
 export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
   const refusal = refuseRead(replica, read.command)

@@ -25,14 +25,14 @@ import {
   type SessionId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { type Background, newBackground } from './background-state.ts'
-import type { CleanStore } from './clean-store.ts'
-import { Delegations } from './delegation-table.ts'
+import { type Background, newBackground } from './background/background-state.ts'
+import { Delegations } from './client-caches/delegation-table.ts'
 import type { ClientRead, ClientRequest, Unread } from './events.ts'
+import { Verdicts } from './expiry/verdict-table.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
-import { noProcedures, type Procedures } from './procedures.ts'
-import { Verdicts } from './verdict-table.ts'
+import { noProcedures, type Procedures } from './programs/programs.ts'
+import type { CleanStore } from './store/clean-store.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
 interface UpstreamLink {

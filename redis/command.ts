@@ -1,6 +1,6 @@
 /** What the listener knows about a command: its arguments, where its keys are, and how it is carried out. */
 
-import { refuseKey } from '../chain/refusals.ts'
+import { refuseKey } from '../chain/commands/refusals.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX, tooManyKeys } from '../protocol/limits.ts'
 import { ReplyError, wrongArity } from './reply-error.ts'

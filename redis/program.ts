@@ -4,7 +4,7 @@
  * Programs travel as the requests that clients sent.
  */
 
-import type { ProcedureOutcome, ProcedureState, Procedures } from '../chain/procedures.ts'
+import type { ProcedureOutcome, ProcedureState, Procedures } from '../chain/programs/programs.ts'
 import { ANYBODY, type Grant, type Principal } from '../protocol/access.ts'
 import { CodecError, FieldReader } from '../protocol/codec/fields.ts'
 import type { Call } from '../protocol/commands.ts'

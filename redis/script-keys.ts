@@ -3,8 +3,8 @@
  * The replica checks after the run whether it has the keys, and may use them now (`undeclared-keys.ts`).
  */
 
-import type { UndeclaredKeys } from '../chain/procedures.ts'
-import { refuseKey } from '../chain/refusals.ts'
+import { refuseKey } from '../chain/commands/refusals.ts'
+import type { UndeclaredKeys } from '../chain/programs/programs.ts'
 import { mayOver, type Principal } from '../protocol/access.ts'
 import type { Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../protocol/limits.ts'

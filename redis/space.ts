@@ -1,4 +1,4 @@
-import type { ProcedureState } from '../chain/procedures.ts'
+import type { ProcedureState } from '../chain/programs/programs.ts'
 import type { Principal } from '../protocol/access.ts'
 import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'

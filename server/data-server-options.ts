@@ -1,5 +1,5 @@
 import type { ChainLimits } from '../chain/limits.ts'
-import type { Procedures } from '../chain/procedures.ts'
+import type { Procedures } from '../chain/programs/programs.ts'
 import { hasFixedMembers, type ReplicaReport, type Replication } from '../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'

@@ -6,7 +6,7 @@
  */
 
 import { CHAIN_LIMITS } from '../chain/limits.ts'
-import { noProcedures } from '../chain/procedures.ts'
+import { noProcedures } from '../chain/programs/programs.ts'
 import type { Replica } from '../chain/state.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import { type Addressee, addressed, type ChainConfig } from '../protocol/chain-config.ts'

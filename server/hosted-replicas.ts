@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../chain/events.ts'
-import { ownKeyCount } from '../chain/slot-owner.ts'
+import { ownKeyCount } from '../chain/slots/slot-owner.ts'
 import type { Replica } from '../chain/state.ts'
 import type { ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../protocol/ids.ts'

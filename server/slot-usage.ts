@@ -1,7 +1,7 @@
 /** Counts the keys, bytes and requests of each slot, and only when an operator asks. */
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { slotOfStored } from '../chain/slot-records.ts'
+import { slotOfStored } from '../chain/slots/slot-records.ts'
 import { isReserved } from '../protocol/collections.ts'
 import { asChainId, type Key } from '../protocol/ids.ts'
 import { SLOT_COUNT, slotOf } from '../protocol/slots.ts'

@@ -1,4 +1,4 @@
-import type { StoredItem } from '../../chain/clean-store.ts'
+import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   type CollectionType,
   type Part,

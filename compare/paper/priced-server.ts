@@ -1,6 +1,6 @@
 /** A server of the papers' figures: bare replicas of one or many chains in one simulated process. */
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asServerId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'

@@ -1,5 +1,5 @@
 /** Commands on string values. */
-import { holds } from '../../chain/evaluate.ts'
+import { holds } from '../../chain/commands/evaluate.ts'
 import { isRoot } from '../../protocol/collections.ts'
 import type { Expiry, Versioned } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'

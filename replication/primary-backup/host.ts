@@ -1,7 +1,7 @@
 import type { ReplicaStatus } from '../../chain/configuration.ts'
 import { replicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
-import { restoreReplica } from '../../chain/restore.ts'
+import { restoreReplica } from '../../chain/recovery/restore.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type HostedReplica, type HostOptions, heldBy, OutboxHost } from '../../server/replica-host.ts'
 import { createPrimaryBackup, isPrimary, type PrimaryBackup, primaryFirst } from './state.ts'

@@ -2,12 +2,13 @@
  * Reads. The primary answers strong ones under its lease, or after all backups have confirmed it. Every
  * member answers eventual ones.
  */
+
+import { failure } from '../../chain/commands/refusals.ts'
 import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean, answerHere, answerLater, failReads, isStillCleared } from '../../chain/read-path.ts'
 import { refuseRead } from '../../chain/read-request.ts'
-import { failure } from '../../chain/refusals.ts'
 import { isLeaseValid, type WaitingRead } from '../../chain/state.ts'
-import { holdsToken, weakRead } from '../../chain/weak-reads.ts'
+import { holdsToken, weakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
 import { isPrimary, type PrimaryBackup } from './state.ts'
 

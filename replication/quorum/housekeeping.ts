@@ -2,10 +2,10 @@
  * The leader's regular work, as at a chain's head: it expires keys, deletes what dead collections have
  * left and ends silent client sessions, with commands of its own.
  */
-import { Budget } from '../../chain/budget.ts'
-import type { CleanStore } from '../../chain/clean-store.ts'
-import { idleSessions } from '../../chain/idle-sessions.ts'
+import { Budget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { idleSessions } from '../../chain/sessions/idle-sessions.ts'
+import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { TOMBSTONES } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'

@@ -3,12 +3,12 @@
  * that Raft replicates, and each replica applies committed ones to the same kind of store that a chain has.
  * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
  */
-import { noChangefeed } from '../../chain/changes.ts'
+import { noChangefeed } from '../../chain/changefeed/changes.ts'
+import { failure, refuseWriteFields } from '../../chain/commands/refusals.ts'
 import type { ReplicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
-import type { Procedures } from '../../chain/procedures.ts'
-import { failure, refuseWriteFields } from '../../chain/refusals.ts'
+import type { Procedures } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'

@@ -4,12 +4,13 @@
  * what this member has applied, which is committed and may be stale. All are atomic, because the store stands
  * at one applied index.
  */
+
+import { pageOf } from '../../chain/commands/newest-page.ts'
+import { failure, refuseReadFields } from '../../chain/commands/refusals.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { pageOf } from '../../chain/newest-page.ts'
-import { answerCall, type Procedures } from '../../chain/procedures.ts'
-import { failure, refuseReadFields } from '../../chain/refusals.ts'
-import { refuseUsed, UsedKeys } from '../../chain/undeclared-keys.ts'
+import { answerCall, type Procedures } from '../../chain/programs/programs.ts'
+import { refuseUsed, UsedKeys } from '../../chain/programs/undeclared-keys.ts'
 import type { ReadId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'

@@ -3,15 +3,15 @@
  * command and on earlier ones. The rules are those of a chain's head (ARCHITECTURE §3.2), applied to the
  * committed state.
  */
-import { Budget } from '../../chain/budget.ts'
-import type { CleanStore } from '../../chain/clean-store.ts'
-import { evaluate } from '../../chain/evaluate.ts'
+import { Budget } from '../../chain/background/budget.ts'
+import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
+import { evaluate } from '../../chain/commands/evaluate.ts'
+import { failure } from '../../chain/commands/refusals.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProcedureState, Procedures } from '../../chain/procedures.ts'
-import { failure } from '../../chain/refusals.ts'
-import { shareOf } from '../../chain/session-places.ts'
-import { deadKeys, tombstonesFor } from '../../chain/tombstones.ts'
-import { refuseUnlessLogged } from '../../chain/write-order.ts'
+import type { ProcedureState, Procedures } from '../../chain/programs/programs.ts'
+import { shareOf } from '../../chain/sessions/quotas.ts'
+import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
+import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { openingOf, originOf } from '../../chain/write-path.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import { type Failure, isExpired, type WriteResult } from '../../protocol/commands.ts'

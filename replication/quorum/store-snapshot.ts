@@ -2,7 +2,7 @@
  * Turns a store into bytes, for a follower that needs deleted entries. All of it is made in memory at once,
  * which is enough for a comparison, but not for a store of gigabytes.
  */
-import type { CleanStore } from '../../chain/clean-store.ts'
+import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'

@@ -10,7 +10,7 @@
  * `chain-end`; the client adds the rest.
  */
 import { crc32 } from 'node:zlib'
-import type { StoredItem } from '../../chain/clean-store.ts'
+import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'

@@ -1,4 +1,4 @@
-import type { CleanStore, StoredItem } from '../../chain/clean-store.ts'
+import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { Key, Position } from '../../protocol/ids.ts'
 
 /** A clean store that reaches the disk in the background. */

@@ -15,7 +15,7 @@ import type {
   SessionUse,
   StoredItem,
   StoreMeta,
-} from '../../chain/clean-store.ts'
+} from '../../chain/store/clean-store.ts'
 import {
   EMPTY_META,
   EMPTY_POSITION,
@@ -24,7 +24,7 @@ import {
   SessionTable,
   SOONEST,
   scanStart,
-} from '../../chain/memory-store.ts'
+} from '../../chain/store/memory-store.ts'
 import { isReserved, RESERVED } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'

@@ -2,7 +2,7 @@
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean } from '../../chain/read-path.ts'
 import { refuseRead } from '../../chain/read-request.ts'
-import { GIVEN_KEY } from '../../chain/slot-records.ts'
+import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import { isLeaseValid, type Replica, selfMember } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

@@ -5,7 +5,7 @@ export const DELEGATION_RULES = {
   'write-does-not-wait': {
     rule: 'a write commits only when clients no longer answer reads of its key by themselves',
     source: {
-      file: 'chain/delegation-table.ts',
+      file: 'chain/client-caches/delegation-table.ts',
       find: 'if (this.#awaited.size > 0) for',
       replace: 'if (this.#awaited.size > 1e9) for',
       noticed: { by: 14, within: 60 },
@@ -14,7 +14,7 @@ export const DELEGATION_RULES = {
   'dirty-key-delegated': {
     rule: 'a replica delegates no key that an uncommitted entry writes',
     source: {
-      file: 'chain/delegations.ts',
+      file: 'chain/client-caches/delegations.ts',
       find: 'log.isDirty(key) || ',
       replace: '',
       noticed: { by: 8, within: 60 },

@@ -5,7 +5,7 @@ export const EXPIRY_RULES = {
   'expired-key-shown': {
     rule: 'a replica that finds a key past its time waits for the verdict of the head',
     source: {
-      file: 'chain/expiry-reads.ts',
+      file: 'chain/expiry/expiry-reads.ts',
       find: 'if (expired.length === 0) return false',
       replace: 'if (expired.length >= 0) return false',
       noticed: { by: 2, within: 60 },

@@ -7,7 +7,7 @@ export const ORDER_RULES = {
   'write-overtakes': {
     rule: 'the head takes a write only behind the writes that it names',
     source: {
-      file: 'chain/write-order.ts',
+      file: 'chain/sessions/write-order.ts',
       find: '  if (identity?.after === undefined) return null\n',
       replace: '  if (identity?.after === undefined || identity.session > 0) return null\n',
       noticed: { by: 2, within: 40 },

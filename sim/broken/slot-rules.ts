@@ -23,7 +23,7 @@ export const SLOT_RULES = {
   'whole-before-given-up': {
     rule: 'a copy of slots is whole only once the old chain has given them up for good',
     source: {
-      file: 'chain/slot-source.ts',
+      file: 'chain/slots/slot-source.ts',
       find: '(isUpToDate && given !== null && {',
       replace: '(isUpToDate && {',
       noticed: { by: 8, within: 30 },
@@ -34,7 +34,7 @@ export const SLOT_RULES = {
     rule: 'a chain takes no writes in slots that it has given up',
     replica: { step: writingAfterGivingUp },
     source: {
-      file: 'chain/slot-owner.ts',
+      file: 'chain/slots/slot-owner.ts',
       find: '!touchesGiven(replica, command)) return false',
       replace: '!touchesGiven(replica, command) || replica.log.isDirty(GIVEN_KEY)) return false',
       noticed: { by: 45, within: 60 },
@@ -44,7 +44,7 @@ export const SLOT_RULES = {
   'deleted-before-moved': {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',
     source: {
-      file: 'chain/slot-target.ts',
+      file: 'chain/slots/slot-target.ts',
       find: 'slot !== null && !rangesHave(config.slots, slot)',
       replace: 'slot !== null && !rangesHave(config.moving === undefined ? config.slots : [], slot)',
       noticed: { by: 170, within: 200 },
@@ -54,7 +54,7 @@ export const SLOT_RULES = {
   'versions-go-back': {
     rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
     source: {
-      file: 'chain/slot-target.ts',
+      file: 'chain/slots/slot-target.ts',
       find: 'page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)',
       replace: 'newestShift(replica)',
       noticed: { by: 5, within: 30 },
@@ -64,7 +64,7 @@ export const SLOT_RULES = {
   'takes-early': {
     rule: 'a chain serves slots only once its configuration has them',
     source: {
-      file: 'chain/slot-owner.ts',
+      file: 'chain/slots/slot-owner.ts',
       find: '!keys.every((key) => rangesHave(config.slots, slotOf(key)))',
       replace: '!keys.every((key) => rangesHave(config.slots, slotOf(key))) && !areToCome(replica, keys)',
       noticed: { exploring: `${ALONE} --writes 0` },
@@ -73,7 +73,7 @@ export const SLOT_RULES = {
   'reads-after-giving-up': {
     rule: 'a member asks the new chain before it answers a read in slots that it has given up',
     source: {
-      file: 'chain/slot-owner.ts',
+      file: 'chain/slots/slot-owner.ts',
       find: 'if (read.isConfirmed)',
       replace: 'if (true)',
       noticed: { exploring: `${ALONE} --writes 0` },
@@ -82,7 +82,7 @@ export const SLOT_RULES = {
   'unwritten-after-taking': {
     rule: 'the new chain says that it has not written slots only while they are not its own',
     source: {
-      file: 'chain/slot-reads.ts',
+      file: 'chain/slots/slot-reads.ts',
       find: 'const move = replica.config?.moving',
       replace: "const move = { number: asked.move, from: 'c0', to: replica.chain }",
       noticed: { exploring: `${ALONE} --reads 1 --retries 0` },
@@ -91,7 +91,7 @@ export const SLOT_RULES = {
   'give-up-is-clean': {
     rule: 'the entry that gives slots up counts for reads before a member knows that it has committed',
     source: {
-      file: 'chain/slot-owner.ts',
+      file: 'chain/slots/slot-owner.ts',
       find: '!touchesGiven(replica, command)) return committedVersion',
       replace: '!touchesGiven(replica, command) || replica.log.isDirty(GIVEN_KEY)) return committedVersion',
       noticed: { exploring: '--members 3 --targets 1 --reads 1 --retries 0 --crashes 0' },
@@ -100,7 +100,7 @@ export const SLOT_RULES = {
   'map-first': {
     rule: 'the last page of slots waits until the entry that gives them up has committed',
     source: {
-      file: 'chain/slot-source.ts',
+      file: 'chain/slots/slot-source.ts',
       find: 'given !== null && replica.log.isDirty(GIVEN_KEY)',
       replace: 'false',
       noticed: { exploring: '--targets 1 --retries 0 --crashes 0' },
@@ -118,7 +118,7 @@ export const SLOT_RULES = {
   'trusts-its-log': {
     rule: 'the configuration decides who owns a slot, and not what the log has left in the store',
     source: {
-      file: 'chain/slot-owner.ts',
+      file: 'chain/slots/slot-owner.ts',
       find: '!keys.every((key) => rangesHave(config.slots, slotOf(key)))',
       replace:
         '!keys.every((key) => rangesHave(config.slots, slotOf(key)) || (!config.moving && replica.store.get(key)))',
@@ -128,7 +128,7 @@ export const SLOT_RULES = {
   'deleted-before-durable': {
     rule: 'the old chain keeps its copy until the new one has the slots on every disk',
     source: {
-      file: 'chain/slot-report.ts',
+      file: 'chain/slots/slot-report.ts',
       find: 'out.isSynced?.() === true',
       replace: 'true',
       noticed: { exploring: POWER_CUT },
@@ -137,7 +137,7 @@ export const SLOT_RULES = {
   'results-not-durable': {
     rule: 'a move ends only once the old chain has the results of its writes on every disk',
     source: {
-      file: 'chain/slot-report.ts',
+      file: 'chain/slots/slot-report.ts',
       find: 'return isOnDisk ? took',
       replace: 'return isOnDisk || took.version === undefined ? took', // only the new chain names a version
       noticed: { exploring: `${ALONE} --power-cuts 1` },
@@ -146,7 +146,7 @@ export const SLOT_RULES = {
   'page-of-another-incarnation': {
     rule: 'a page of slots counts only in the epoch in which it was asked for',
     source: {
-      file: 'chain/slot-target.ts',
+      file: 'chain/slots/slot-target.ts',
       find: 'page.askedIn !== config?.epoch',
       replace: 'false',
       noticed: { exploring: '--members 1 --writes 0 --power-cuts 1' },
@@ -155,7 +155,7 @@ export const SLOT_RULES = {
   'take-twice': {
     rule: 'each page of slots is taken once, and only while they move',
     source: {
-      file: 'chain/slot-target.ts',
+      file: 'chain/slots/slot-target.ts',
       find: 'if (page.askedIn !== config?.epoch) return',
       replace:
         'if (page.askedIn !== config?.epoch) return appendAtHead(replica, { origin: null, writes: page.items, sessions: null }, out)',

@@ -1,9 +1,9 @@
 /**
  * Procedures of the simulated servers: commands of the chain itself, so that the checker knows what they do.
  */
-import { evaluate } from '../../chain/evaluate.ts'
+import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noProcedures, type ProcedureOutcome, type ProcedureState } from '../../chain/procedures.ts'
+import { noProcedures, type ProcedureOutcome, type ProcedureState } from '../../chain/programs/programs.ts'
 import type { OperationResult } from '../../client/core/events.ts'
 import {
   readWriteCommand,

@@ -1,4 +1,4 @@
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'

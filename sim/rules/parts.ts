@@ -1,4 +1,4 @@
-import type { CleanStore } from '../../chain/clean-store.ts'
+import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { partIn, partsIn, partsOf, RESERVED, rootOf, TOMBSTONES } from '../../protocol/collections.ts'
 import { RuleViolation } from './violation.ts'
 

@@ -4,10 +4,10 @@
  * each say in a subclass where messages and answers go.
  */
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
-import type { MemoryStore } from '../../chain/memory-store.ts'
-import { restoreReplica } from '../../chain/restore.ts'
+import { restoreReplica } from '../../chain/recovery/restore.ts'
 import { createReplica, type Replica, type ReplicaOptions } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
+import type { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'

@@ -1,4 +1,4 @@
-import type { Procedures } from '../../chain/procedures.ts'
+import type { Procedures } from '../../chain/programs/programs.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { DataServer } from '../../server/data-server.ts'
 

@@ -1,5 +1,5 @@
-import type { CleanStore, SessionRecord, StoredItem, StoreMeta } from '../../chain/clean-store.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
+import type { CleanStore, SessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, asSessionId } from '../../protocol/ids.ts'
 

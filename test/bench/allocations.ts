@@ -8,9 +8,9 @@
  */
 
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'

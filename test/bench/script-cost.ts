@@ -5,7 +5,7 @@
  *     node dist/test/bench/script-cost.js
  */
 
-import type { ProcedureState } from '../../chain/procedures.ts'
+import type { ProcedureState } from '../../chain/programs/programs.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { Program } from '../../redis/program.ts'

@@ -2,9 +2,9 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { Outbox } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
 import { createReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
 import type { ChangesResult } from '../../protocol/commands.ts'
 import {

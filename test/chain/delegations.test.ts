@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { Delegations } from '../../chain/delegation-table.ts'
-import { recallFor } from '../../chain/delegations.ts'
+import { Delegations } from '../../chain/client-caches/delegation-table.ts'
+import { recallFor } from '../../chain/client-caches/delegations.ts'
 import type { Outbox } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
-import { GIVEN_KEY } from '../../chain/slot-records.ts'
+import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import { createReplica } from '../../chain/state.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
 
 const at = asMillis

@@ -1,7 +1,7 @@
 /** Expiry while slots move, and while very many keys expire at once. The scenarios have the rest. */
 import { describe, expect, test } from 'vitest'
-import type { Procedures } from '../../chain/procedures.ts'
-import { GIVEN_KEY } from '../../chain/slot-records.ts'
+import type { Procedures } from '../../chain/programs/programs.ts'
+import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { LiveSession } from '../../chain/live-session.ts'
+import { LiveSession } from '../../chain/store/live-session.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
 import { type Origin, resultBytes } from '../../protocol/entry.ts'
 import { asMillis, asRequestNumber, asSeq, asSessionId, type RequestNumber } from '../../protocol/ids.ts'

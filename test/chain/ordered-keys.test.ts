@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { firstOf, OrderedKeys } from '../../chain/memory-store.ts'
-import { SortedList } from '../../chain/sorted-list.ts'
+import { firstOf, OrderedKeys } from '../../chain/store/memory-store.ts'
+import { SortedList } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 

@@ -1,6 +1,6 @@
 /** A client that caches, at a real server. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import type { Delegations } from '../../chain/delegation-table.ts'
+import type { Delegations } from '../../chain/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'

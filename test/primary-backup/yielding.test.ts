@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asIncarnation, asKey, asMillis, asServerId, type RequestId } from '../../protocol/ids.ts'
 import { createPrimaryBackup } from '../../replication/primary-backup/state.ts'
 import { step } from '../../replication/primary-backup/step.ts'

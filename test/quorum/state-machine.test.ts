@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { MemoryStore } from '../../chain/memory-store.ts'
-import { noProcedures } from '../../chain/procedures.ts'
+import { noProcedures } from '../../chain/programs/programs.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
 import {

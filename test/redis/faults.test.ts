@@ -1,6 +1,6 @@
 /** An exception of a command or script ends its request and nothing else, unless it comes from the store. */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import type { ProcedureState } from '../../chain/procedures.ts'
+import type { ProcedureState } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeAnswer } from '../../protocol/programs.ts'

@@ -1,7 +1,7 @@
 /** What one request may cost all others, however it is put together. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { ProcedureState } from '../../chain/procedures.ts'
+import type { ProcedureState } from '../../chain/programs/programs.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { threadTimeMs } from '../../redis/lua/thread-time.ts'

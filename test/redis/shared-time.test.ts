@@ -1,6 +1,6 @@
 /** No Redis client keeps the others waiting. The clock of these tests is the count of the server's work. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { Channels, messageBytes } from '../../redis/channels.ts'
 import type { ClientState } from '../../redis/client-state.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryStore } from '../../chain/memory-store.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { MemoryStore } from '../../chain/memory-store.ts'
 import { createReplica } from '../../chain/state.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
 import { ReplicaObserver } from '../../sim/observer/replica-observer.ts'

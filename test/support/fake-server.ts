@@ -1,4 +1,4 @@
-import { refuseUnlessLogged } from '../../chain/write-order.ts'
+import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'

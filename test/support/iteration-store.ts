@@ -1,4 +1,4 @@
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { ForgetfulStore, type StoreWrite } from '../../sim/server/forgetful-store.ts'
 

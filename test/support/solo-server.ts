@@ -3,7 +3,7 @@
  * without coordinators.
  */
 
-import { MemoryStore } from '../../chain/memory-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import {

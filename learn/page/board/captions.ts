@@ -24,7 +24,7 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     append: of('onAppend', UP, 'CRAQ §2.3'),
     ack: of('onAck', DOWN, 'CRAQ §2.3'),
     'snapshot-page': of('onSnapshotPage', UP, 'CRAQ §5.2'),
-    'snapshot-ack': of('onSnapshotAck', 'chain/snapshot-outgoing.ts', 'CRAQ §5.2'),
+    'snapshot-ack': of('onSnapshotAck', 'chain/recovery/snapshot-outgoing.ts', 'CRAQ §5.2'),
     'version-query': of('onVersionQuery', READS, 'CRAQ §2.3'),
     'version-reply': of('onVersionReply', READS, 'CRAQ §2.3'),
     barrier: of('onBarrier', READS, 'ARCHITECTURE §6'),

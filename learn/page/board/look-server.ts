@@ -1,5 +1,5 @@
 /** Shows data servers in a view. */
-import { newestGiven } from '../../../chain/slot-owner.ts'
+import { newestGiven } from '../../../chain/slots/slot-owner.ts'
 import { durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
 import { positionOf } from '../../../protocol/chain-config.ts'
 import { isReserved } from '../../../protocol/collections.ts'

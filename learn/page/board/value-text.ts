@@ -1,5 +1,5 @@
 /** Writes values of messages, entries and znodes as short texts. */
-import { GIVEN_KEY, STATE_KEY } from '../../../chain/slot-records.ts'
+import { GIVEN_KEY, STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 
 const LENGTH_MAX = 60

@@ -1,5 +1,5 @@
-import type { ScanOptions, StoredItem } from '../../../chain/clean-store.ts'
-import { NO_VALUE, scanStart } from '../../../chain/memory-store.ts'
+import type { ScanOptions, StoredItem } from '../../../chain/store/clean-store.ts'
+import { NO_VALUE, scanStart } from '../../../chain/store/memory-store.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import type { Row } from './ordered-table.ts'
 import type { OverlaidItem, Overlay } from './overlay.ts'

@@ -1,5 +1,5 @@
-import type { Due, SessionRecord, StoreMeta } from '../../../chain/clean-store.ts'
-import { ExpiryIndex, OrderedKeys } from '../../../chain/memory-store.ts'
+import type { Due, SessionRecord, StoreMeta } from '../../../chain/store/clean-store.ts'
+import { ExpiryIndex, OrderedKeys } from '../../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
 /** The newest version of a key since the last batch. It changes in place until its overlay is sealed. */

@@ -1,4 +1,4 @@
-import type { SessionRecord } from '../../../chain/clean-store.ts'
+import type { SessionRecord } from '../../../chain/store/clean-store.ts'
 import { OPERATORS } from '../../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'

@@ -1,6 +1,6 @@
 import type { RootDatabase } from 'lmdb'
-import type { Due, StoredItem } from '../../../chain/clean-store.ts'
-import { NO_VALUE } from '../../../chain/memory-store.ts'
+import type { Due, StoredItem } from '../../../chain/store/clean-store.ts'
+import { NO_VALUE } from '../../../chain/store/memory-store.ts'
 import type { Versioned } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { OrderedTable, type Row, type Transaction } from './ordered-table.ts'

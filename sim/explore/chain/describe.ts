@@ -1,5 +1,5 @@
 /** Describes the steps of a server for people. */
-import { GIVEN_KEY, STATE_KEY } from '../../../chain/slot-records.ts'
+import { GIVEN_KEY, STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { ServerId } from '../../../protocol/ids.ts'

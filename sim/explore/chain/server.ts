@@ -1,6 +1,6 @@
 /** One data server of the exploration: a real replica, its disk, and what an event makes both do. */
 
-import { Delegations } from '../../../chain/delegation-table.ts'
+import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { Log } from '../../../chain/log.ts'

@@ -3,8 +3,8 @@
  * results.
  */
 import { describe, expect, test } from 'vitest'
-import { MemoryStore } from '../../../chain/memory-store.ts'
-import { scanBounded } from '../../../chain/snapshot-outgoing.ts'
+import { scanBounded } from '../../../chain/recovery/snapshot-outgoing.ts'
+import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { type Entry, entryBytes } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
 

@@ -6,7 +6,7 @@ import type {
   SessionUse,
   StoredItem,
   StoreMeta,
-} from '../../../chain/clean-store.ts'
+} from '../../../chain/store/clean-store.ts'
 import type { Versioned } from '../../../protocol/commands.ts'
 import { type Entry, resultBytes } from '../../../protocol/entry.ts'
 import {

@@ -1,0 +1,265 @@
+import { isRoot, rootOf } from '../../protocol/collections.ts'
+import type {
+  Call,
+  Condition,
+  Expiry,
+  Mutation,
+  Versioned,
+  WriteCommand,
+  WriteResult,
+} from '../../protocol/commands.ts'
+import type { Write } from '../../protocol/entry.ts'
+import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { MILLIS_MAX } from '../../protocol/limits.ts'
+import type { ChainLimits } from '../limits.ts'
+import type { ProcedureOutcome } from '../programs/programs.ts'
+import { refuseMutations } from './refusals.ts'
+
+/** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
+export interface Outcome {
+  readonly writes: readonly Write[]
+  readonly result: WriteResult
+}
+
+/** The state that evaluation may read. */
+export interface Ground {
+  /** Newest version, dirty or not; null where absent, deleted or expired. */
+  newest(key: Key): Versioned | null
+  /** The version of what the entry will write: its seq, unless the chain has a shift (see `Entry`). */
+  readonly seq: Seq
+  /** The id of the session that the entry opens, if it opens one. Absent: `seq`. */
+  readonly session?: Seq
+  /** The head's wall clock. */
+  readonly wallMs: Millis
+  readonly limits: ChainLimits
+  /** Whether the entry will hold the result, because the client may ask for it again. */
+  readonly keepsResult: boolean
+  /** Runs a procedure on this state. */
+  call(call: Call): ProcedureOutcome
+}
+
+const NEVER = asMillis(0)
+
+/**
+ * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
+ * version.
+ */
+export function evaluate(command: WriteCommand, ground: Ground): Outcome {
+  switch (command.type) {
+    case 'open-session':
+      return { writes: [], result: written(ground.session ?? ground.seq) }
+    case 'settle':
+      return refused('WRONG_CHAIN', 'this request never took effect here, and never will')
+    case 'put':
+    case 'delete':
+      return conditional(command, command.condition, ground)
+    case 'append':
+    case 'prepend':
+      return refuseCollection(command, ground) ?? concatenated(command, ground)
+    case 'increment':
+      return refuseCollection(command, ground) ?? incremented(command.key, command.by, ground)
+    case 'get-and-set': {
+      const refusal = refuseCollection(command, ground)
+      if (refusal !== null) return refusal
+      const old = ground.newest(command.key)
+      return {
+        writes: [storing(command, command.expiry, old, ground)],
+        result: { type: 'read-back', applied: true, version: ground.seq, reads: [old] },
+      }
+    }
+    case 'expire':
+    case 'expire-in': {
+      const old = ground.newest(command.key)
+      if (old === null) return { writes: [], result: { type: 'unmatched', current: null } }
+      const expiry: Expiry =
+        command.type === 'expire'
+          ? { type: 'set', atWallMs: command.atWallMs }
+          : { type: 'span', ms: command.ms }
+      const write = storing({ key: command.key, value: old.value }, expiry, old, ground)
+      return { writes: [write], result: written(ground.seq) }
+    }
+    case 'transaction':
+      return transaction(command, ground)
+    case 'call':
+      return called(command, ground)
+    default:
+      return unreachable(command)
+  }
+}
+
+const refused = (code: (WriteResult & { type: 'refused' })['code'], message: string): Outcome => ({
+  writes: [],
+  result: { type: 'refused', code, message },
+})
+
+/** Refuses a command that needs a plain value, where the key holds a collection. */
+function refuseCollection({ type, key }: { type: string; key: Key }, ground: Ground): Outcome | null {
+  const value = ground.newest(key)?.value
+  const root = value === undefined ? null : rootOf(value)
+  return root === null ? null : refused('WRONG_TYPE', `${type}: the key holds a ${root.type}`)
+}
+
+const written = (version: Seq, number: number | null = null): WriteResult => ({
+  type: 'written',
+  version,
+  number,
+})
+
+function conditional(command: Mutation, condition: Condition | null, ground: Ground): Outcome {
+  if (condition !== null) {
+    const current = ground.newest(command.key)
+    if (!holds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
+  }
+  // Deleting what is absent writes nothing; the empty entry only proves that it was absent.
+  if (command.type === 'delete' && ground.newest(command.key) === null)
+    return { writes: [], result: written(NO_SEQ) }
+  return { writes: [writeOf(command, ground)], result: written(ground.seq) }
+}
+
+function writeOf(mutation: Mutation, ground: Ground): Write {
+  if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER }
+  const old = mutation.expiry.type === 'keep' ? ground.newest(mutation.key) : null
+  return storing(mutation, mutation.expiry, old, ground)
+}
+
+/**
+ * Stores a value. Deletes the key if there is no value or its time has already passed: no replica may show it
+ * then.
+ */
+function storing(
+  { key, value }: Pick<Write, 'key' | 'value'>,
+  expiry: Expiry,
+  old: Versioned | null,
+  { wallMs }: Ground,
+): Write {
+  const expiresAtWallMs = expiryOf(expiry, old, wallMs)
+  const isPast = expiresAtWallMs !== NEVER && expiresAtWallMs <= wallMs
+  return value === null || isPast
+    ? { key, value: null, expiresAtWallMs: NEVER }
+    : { key, value, expiresAtWallMs }
+}
+
+function expiryOf(expiry: Expiry, old: Versioned | null, wallMs: Millis): Millis {
+  if (expiry.type === 'span') return asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
+  return expiry.type === 'set' ? expiry.atWallMs : (old?.expiresAtWallMs ?? NEVER)
+}
+
+/** Whether a condition holds for the newest version. */
+export function holds(condition: Condition, current: Versioned | null): boolean {
+  switch (condition.type) {
+    case 'absent':
+      return current === null
+    case 'present':
+      return current !== null
+    case 'version':
+      return current?.version === condition.version
+    case 'value':
+      return current !== null && sameBytes(current.value, condition.value)
+    default:
+      return unreachable(condition)
+  }
+}
+
+function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
+  return true
+}
+
+function concatenated(
+  command: { type: 'append' | 'prepend'; key: Key; value: Uint8Array },
+  ground: Ground,
+): Outcome {
+  const old = ground.newest(command.key)
+  const before = old?.value ?? new Uint8Array(0)
+  const length = before.length + command.value.length
+  if (length > ground.limits.valueBytesMax) {
+    const message = `${command.type}: the value would have ${length} bytes; the limit is ${ground.limits.valueBytesMax}`
+    return refused('TOO_LARGE', message)
+  }
+  const value = new Uint8Array(length)
+  const [first, second] = command.type === 'append' ? [before, command.value] : [command.value, before]
+  value.set(first)
+  value.set(second, first.length)
+  if (isRoot(value)) return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
+  const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
+  return { writes: [write], result: written(ground.seq, length) }
+}
+
+/** A decimal integer exactly as this program writes it; NaN for anything else. */
+function integerOf(value: Uint8Array): number {
+  if (value.length > 17) return Number.NaN
+  let text = ''
+  for (let i = 0; i < value.length; i++) text += String.fromCharCode(value[i] as number)
+  const number = Number(text)
+  return String(number) === text ? number : Number.NaN
+}
+
+function digitsOf(integer: number): Uint8Array {
+  const text = String(integer)
+  const digits = new Uint8Array(text.length)
+  for (let i = 0; i < digits.length; i++) digits[i] = text.charCodeAt(i)
+  return digits
+}
+
+function incremented(key: Key, by: number, ground: Ground): Outcome {
+  const old = ground.newest(key)
+  const number = old === null ? 0 : integerOf(old.value)
+  const sum = number + by
+  if (!Number.isSafeInteger(number) || !Number.isSafeInteger(sum)) {
+    const message = `increment: the value is not an integer, or the result leaves ±${Number.MAX_SAFE_INTEGER}`
+    return refused('NOT_A_NUMBER', message)
+  }
+  const write = { key, value: digitsOf(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
+  return { writes: [write], result: written(ground.seq, sum) }
+}
+
+/** Compares, reads and writes as one entry, in this order (Sinfonia's mini-transaction; CRAQ §4.1). */
+function transaction(command: Extract<WriteCommand, { type: 'transaction' }>, ground: Ground): Outcome {
+  const reads: (Versioned | null)[] = []
+  let bytes = 0
+  for (const key of command.reads) {
+    const read = ground.newest(key)
+    bytes += read?.value.length ?? 0
+    // The answer travels down the chain in the entry, and must fit into a frame there.
+    if (bytes > ground.limits.valueBytesMax) {
+      const message = `transaction: the values that it reads have more than ${ground.limits.valueBytesMax} bytes together; read fewer keys`
+      return refused('TOO_LARGE', message)
+    }
+    reads.push(read)
+  }
+  const applied = command.compares.every(({ key, condition }) => holds(condition, ground.newest(key)))
+  if (!applied || command.writes.length === 0) {
+    return { writes: [], result: { type: 'read-back', applied, version: ground.seq, reads } }
+  }
+  const writes = writesOf(command.writes, ground)
+  return { writes, result: { type: 'read-back', applied, version: ground.seq, reads } }
+}
+
+/** If several mutations name one key, the last one counts, because an entry holds a key once. */
+function writesOf(mutations: readonly Mutation[], ground: Ground): Write[] {
+  if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, ground))
+  return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, ground)])).values()]
+}
+
+/** Room in the reply of a procedure for what surrounds the largest value, as in the reply of GETSET. */
+const AROUND_VALUE_BYTES = 16 * 1024
+
+/** Makes the changes of a procedure one entry, if it can hold them. */
+function called(call: Call, ground: Ground): Outcome {
+  const { writes, reply } = ground.call(call)
+  const refusal = refuseMutations(writes, ground.limits)
+  const replyBytesMax = ground.keepsResult
+    ? ground.limits.valueBytesMax + AROUND_VALUE_BYTES
+    : ground.limits.readBytesMax
+  if (refusal !== null || reply.length > replyBytesMax) {
+    const message = refusal?.message ?? `the reply has ${reply.length} bytes; the limit is ${replyBytesMax}`
+    return refused('TOO_LARGE', message)
+  }
+  const answer = { value: reply, version: ground.seq, expiresAtWallMs: NEVER }
+  return {
+    writes: writesOf(writes, ground),
+    result: { type: 'read-back', applied: true, version: ground.seq, reads: [answer] },
+  }
+}

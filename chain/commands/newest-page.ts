@@ -1,0 +1,122 @@
+import { AREA_END, isReserved, partIn } from '../../protocol/collections.ts'
+import type { Versioned } from '../../protocol/commands.ts'
+import type { Key } from '../../protocol/ids.ts'
+import type { DirtyVersion, Log } from '../log.ts'
+import { scanBounded } from '../recovery/snapshot-outgoing.ts'
+import { ownKeys } from '../slots/slot-owner.ts'
+import type { Replica } from '../state.ts'
+import type { CleanStore, StoredItem } from '../store/clean-store.ts'
+
+export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null =>
+  write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
+
+type PageOptions = Parameters<typeof scanBounded>[1]
+type Page = ReturnType<typeof scanBounded>
+
+/** Keys of other chains that one page of a client's scan passes at most. A move may have copied millions. */
+export const SKIPPED_MAX = 2048
+/** Keys that are read at a time among those of other chains. */
+const SKIPPED_AT_ONCE = 512
+
+/**
+ * Returns a page of keys as clients see them.
+ *
+ * @param options.isOwn - tells the keys of this chain from those of moves. Default: all are its own.
+ * @param options.skippedMax - after so many of those, the page ends empty at `skippedTo`. Default: never.
+ */
+export function pageOf(
+  store: CleanStore,
+  options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
+): Page & { readonly skippedTo?: Key } {
+  const { isOwn = null, skippedMax = Number.POSITIVE_INFINITY, ...range } = options
+  let page = pageWithoutParts(store, range)
+  if (isOwn === null) return page
+  for (let skipped = 0; ; ) {
+    const own = page.items.filter(({ key }) => isOwn(key))
+    const last = page.items.at(-1)
+    if (own.length > 0 || !page.more || last === undefined)
+      return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
+    // A page that has ended early, for its bytes, counts as a full one.
+    skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
+    if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
+    page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
+  }
+}
+
+/** Leaves out the parts of collections, unless they are asked for. */
+function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
+  const page = scanBounded(store, options)
+  const hidden = isReserved(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReserved(key))
+  if (hidden < 0) return page
+  // All reserved keys lie side by side.
+  return hidden === 0
+    ? pageWithoutParts(store, { ...options, after: AREA_END })
+    : { items: page.items.slice(0, hidden), more: true }
+}
+
+/**
+ * Returns a page of keys in which dirty versions stand before clean ones.
+ *
+ * @param dirtyOf - returns the dirty version of a key that is to be shown; null for the clean one.
+ */
+export function newestPage(
+  replica: Replica,
+  options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
+  dirtyOf: (key: Key) => DirtyVersion | null,
+): ReturnType<typeof pageOf> & { readonly committed: boolean } {
+  const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
+  const found = new Map<Key, Versioned | null>()
+  const isOwn = ownKeys(replica)
+  for (const key of dirtyKeysNear(replica.log, prefix)) {
+    if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
+    if ((isReserved(key) && !isReserved(prefix)) || isOwn?.(key) === false) continue
+    const dirty = dirtyOf(key)
+    if (dirty !== null) found.set(key, versionedOf(dirty))
+  }
+  const committed = found.size === 0
+  const bytesMax = replica.limits.pageBytesMax
+  const hiddenMax = found.size
+  let present: StoredItem[] = []
+  let more = true
+  // One pass is enough unless dirty tombstones hide all that was read: an empty page has no last key to go on
+  // from.
+  for (let from = after; more && present.length === 0; ) {
+    const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
+    const clean = pageOf(replica.store, { isOwn, skippedMax, ...range })
+    more = clean.more
+    // Keys after the last clean key that was read belong to a later page.
+    const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
+    for (const item of clean.items) if (!found.has(item.key)) found.set(item.key, item)
+    present = [...found]
+      .flatMap(([key, item]) => (item === null || (end !== null && key > end) ? [] : [{ ...item, key }]))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
+    from = end
+  }
+  const items = present.slice(0, Math.min(limit, countWithin(present, bytesMax)))
+  return { items, more: more || present.length > items.length, committed }
+}
+
+/**
+ * Returns dirty keys, among them all that begin with `prefix`. If these are parts of a collection, the
+ * entries that have written its root name them all. So a scan in a collection does not go through the writes
+ * of others.
+ */
+function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
+  const part = partIn(prefix)
+  if (part === null) return log.dirtyKeys()
+  const keys = new Set<Key>()
+  for (const { seq } of log.dirtyVersions(part.key) ?? [])
+    for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
+  return keys
+}
+
+/** Counts the first items that are needed to reach `bytesMax`. */
+function countWithin(items: readonly StoredItem[], bytesMax: number): number {
+  let bytes = 0
+  const last = items.findIndex(({ key, value }) => {
+    bytes += key.length + value.length
+    return bytes >= bytesMax
+  })
+  return last === -1 ? items.length : last + 1
+}

@@ -1,0 +1,118 @@
+/** Refuses commands whose fields are out of bounds, whatever the chain holds. */
+import { isReserved, isRoot } from '../../protocol/collections.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import type { ErrorCode } from '../../protocol/errors.ts'
+import type { Key, Millis } from '../../protocol/ids.ts'
+import { isMillis, MILLIS_MAX, tooManyKeys } from '../../protocol/limits.ts'
+import type { ChainLimits } from '../limits.ts'
+
+export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
+
+/**
+ * Refuses what no head may take. An entry consists of these fields and of what earlier entries have stored.
+ * So every replica can read what passes here, also after a restart.
+ */
+export function refuseWriteFields(command: WriteCommand, limits: ChainLimits): Failure | null {
+  switch (command.type) {
+    case 'open-session':
+    case 'settle':
+      return null
+    case 'call':
+      return refuseKeys(command, limits)
+    case 'transaction':
+      return (
+        refuseKeys(command, limits) ?? refusePuts(command.writes) ?? refuseMutations(command.writes, limits)
+      )
+    case 'expire':
+      return refuseKey(command.key, limits.keyBytesMax) ?? refuseTime(command.atWallMs)
+    case 'expire-in':
+      return refuseKey(command.key, limits.keyBytesMax) ?? refuseTime(command.ms)
+    default:
+      return (
+        refuseKey(command.key, limits.keyBytesMax) ??
+        ('expiry' in command ? refuseExpiry(command.expiry) : null) ??
+        refuseValue('value' in command ? command.value : null, limits.valueBytesMax)
+      )
+  }
+}
+
+function refusePuts(writes: readonly Mutation[]): Failure | null {
+  const refused = writes.some((write) => write.type === 'put' && isRoot(write.value))
+  return refused ? RESERVED_VALUE : null
+}
+
+const RESERVED_VALUE = failure(
+  'BAD_ARGUMENT',
+  'the value begins with eight bytes that are reserved for the roots of hashes',
+)
+
+function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null {
+  if (value === null) return null
+  if (isRoot(value)) return RESERVED_VALUE
+  return value.length > bytesMax
+    ? failure('TOO_LARGE', `the value has ${value.length} bytes; the limit is ${bytesMax}`)
+    : null
+}
+
+export function refuseReadFields(command: ReadCommand, limits: ChainLimits): Failure | null {
+  if (command.type === 'get' && command.keys.length === 0) return failure('BAD_ARGUMENT', 'get: no keys')
+  if (command.type !== 'scan') return refuseKeys(command, limits)
+  const { limit } = command
+  return limit >= 1 && limit <= limits.scanLimitMax
+    ? null
+    : failure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
+}
+
+/** Refuses changes that do not fit into one entry, whoever makes them. */
+export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
+  if (writes.length > limits.writesPerEntryMax)
+    return failure('TOO_LARGE', `${writes.length} keys to change; the limit is ${limits.writesPerEntryMax}`)
+  let [bytes, keyBytes] = [0, 0]
+  for (const write of writes) {
+    const refusal =
+      refuseLength(write.key, limits.keyBytesMax) ??
+      (write.type === 'put' ? refuseExpiry(write.expiry) : null)
+    if (refusal !== null) return refusal
+    keyBytes += write.key.length
+    bytes += write.type === 'put' ? write.value.length : 0
+  }
+  const keyBytesMax = limits.commandKeyBytesMax
+  if (keyBytes > keyBytesMax)
+    return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
+  if (bytes <= limits.valueBytesMax) return null
+  const message = `transaction: its values have ${bytes} bytes; the limit is ${limits.valueBytesMax}`
+  return failure('TOO_LARGE', message)
+}
+
+function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
+  const keys = keysOfCommand(command)
+  for (const key of keys) {
+    const refusal = refuseKey(key, limits.keyBytesMax)
+    if (refusal !== null) return refusal
+  }
+  const excess = tooManyKeys(keys, limits.commandKeyBytesMax)
+  return excess === null ? null : failure('TOO_LARGE', excess)
+}
+
+export const refuseKey = (key: Key, bytesMax: number): Failure | null =>
+  isReserved(key)
+    ? failure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
+    : refuseLength(key, bytesMax)
+
+function refuseLength({ length }: Key, bytesMax: number): Failure | null {
+  if (length === 0) return failure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
+  return length > bytesMax
+    ? failure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
+    : null
+}
+
+function refuseExpiry(expiry: Expiry): Failure | null {
+  if (expiry.type === 'keep') return null
+  return refuseTime(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
+}
+
+const refuseTime = (ms: Millis): Failure | null =>
+  isMillis(ms)
+    ? null
+    : failure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)

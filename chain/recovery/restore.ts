@@ -1,0 +1,153 @@
+/** Recovery makes a replica's state again from its write-ahead log and its store. */
+import { type Entry, emptyEntry } from '../../protocol/entry.ts'
+import {
+  asMillis,
+  asSeq,
+  type Epoch,
+  NO_EPOCH,
+  NO_SEQ,
+  type Position,
+  type Seq,
+  samePosition,
+} from '../../protocol/ids.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import type { LogRecord, Outbox, Unread } from '../events.ts'
+import type { Replica } from '../state.ts'
+import { persistRewrite } from './rewrite.ts'
+
+const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+
+interface Replayed {
+  /** Position before the first entry, if it is known. */
+  base: Position | null
+  entries: Entry[]
+  commit: Position
+  memberEpoch: Epoch
+  /** The first entry that could not be read. */
+  unread: Unread | null
+}
+
+/**
+ * Fills a fresh replica from `records`, in the order in which they were persisted. Entries above the last
+ * known commit come back dirty: a rejoiner drops them, and the last serving member keeps them (trap 10). If
+ * log and store do not fit together, as after a snapshot that was cut short, the replica comes back empty, so
+ * that it cannot seed a chain.
+ *
+ * Everything that comes back counts as durable. The caller must therefore sync log and store before, because
+ * a process that was killed leaves data behind that is in no disk yet.
+ */
+export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, out: Outbox): void {
+  const replayed = replay(records)
+  const { store, log } = replica
+  const { applied } = store.meta
+  const fits = !store.meta.receivingSnapshot && placeEntries(replica, replayed, applied, out)
+  const { unread } = replayed
+  if (!fits && unread === null) {
+    out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
+    store.clear()
+    store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
+    log.reset(EMPTY)
+    persistRewrite(replica, { type: 'reset', to: EMPTY }, out)
+    return
+  }
+  if (!fits) log.reset(applied)
+  let clean = Math.min(replayed.commit.seq, log.last)
+  if (unread !== null && (unread.seq > applied.seq || !fits)) {
+    replica.unread = { ...unread, server: null, times: 1, atMs: replica.nowMs }
+    // If it were applied, the store would pass for a whole copy the next time.
+    clean = Math.min(clean, unread.seq - 1)
+  }
+  while (log.commit.seq < clean) store.apply(log.commitNext())
+  replica.walDurable = log.last
+  if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
+}
+
+function replay(records: Iterable<LogRecord>): Replayed {
+  const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unread: null }
+  for (const record of records) {
+    switch (record.type) {
+      case 'entry':
+        if (record.unreadable !== undefined)
+          state.unread ??= { seq: record.entry.seq, reason: record.unreadable }
+        if (state.unread !== null) fillGap(state.entries, record.entry.seq)
+        state.entries.push(record.entry)
+        break
+      case 'truncate':
+        while ((state.entries.at(-1)?.seq ?? 0) > record.to.seq) state.entries.pop()
+        if ((state.unread?.seq ?? 0) > record.to.seq) state.unread = null
+        break
+      case 'reset':
+        state.base = record.to
+        state.entries = []
+        state.unread = null
+        state.commit = record.to
+        state.memberEpoch = NO_EPOCH
+        break
+      case 'commit':
+        state.commit = record.position
+        break
+      case 'member':
+        state.memberEpoch = record.epoch
+        break
+      case 'other':
+        break // replicas of a chain never write it
+      default:
+        unreachable(record)
+    }
+  }
+  return state
+}
+
+/**
+ * Puts empty entries in place of those that shared a record with an unreadable one, so that all later entries
+ * keep their seq.
+ */
+function fillGap(entries: Entry[], before: Seq): void {
+  const last = entries.at(-1)
+  if (last === undefined) return
+  for (let seq = last.seq + 1; seq < before; seq++) entries.push(emptyEntry(last.epoch, asSeq(seq)))
+}
+
+/**
+ * Appends the entries after those that the store has applied. @returns false if there is a gap between the
+ * two, or they disagree.
+ */
+function placeEntries(
+  replica: Replica,
+  { base, entries }: Replayed,
+  applied: Position,
+  out: Outbox,
+): boolean {
+  const { log } = replica
+  const first = entries[0]
+  if (first === undefined) {
+    log.reset(applied)
+    return base === null || base.seq <= applied.seq
+  }
+  const last = entries.at(-1) ?? first
+  if (last.seq <= applied.seq) {
+    log.reset(applied)
+    // The log may end before the store does, because a joiner applies what committed elsewhere before its own
+    // log is synced. The next entry does not follow the last one in the log then.
+    if (last.seq < applied.seq) persistRewrite(replica, { type: 'reset', to: applied }, out)
+    return true
+  }
+  const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
+  log.reset(known ?? { epoch: first.epoch, seq: first.seq })
+  if (log.base.seq > applied.seq && !samePosition(log.base, applied)) {
+    return joinsApplied(replica, entries, applied)
+  }
+  for (const entry of known === null ? entries.slice(1) : entries) log.push(entry, asMillis(0))
+  if (!log.has(applied)) return false
+  while (log.commit.seq < applied.seq) log.commitNext()
+  return true
+}
+
+/** Whether the log begins right after what the store has applied. */
+function joinsApplied({ log }: Replica, entries: readonly Entry[], applied: Position): boolean {
+  const first = entries[0]
+  if (first?.seq !== applied.seq + 1 || first.epoch < applied.epoch) return false
+  log.reset(applied)
+  for (const entry of entries) log.push(entry, asMillis(0))
+  return true
+}

@@ -1,0 +1,72 @@
+/**
+ * Receives a snapshot: pages of the source's clean store, while the entries after it already arrive (trap
+ * 14).
+ */
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
+import type { Outbox } from '../events.ts'
+import type { IncomingSnapshot, Replica } from '../state.ts'
+import { persistRewrite } from './rewrite.ts'
+import { withPart } from './snapshot-outgoing.ts'
+
+type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
+type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
+
+/**
+ * Forgets the own state, because the predecessor's counts. Until the snapshot is whole and on the disk, a
+ * restart finds an incomplete one and forgets that, too.
+ */
+export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, out: Outbox): void {
+  const { upstream } = replica
+  if (upstream === null) return
+  replica.store.clear()
+  replica.store.setMeta({ receivingSnapshot: true, memberEpoch: NO_EPOCH, applied: from })
+  replica.log.reset(from)
+  replica.upstreamDurable = NO_SEQ
+  replica.unread = null
+  replica.incoming = {
+    transfer,
+    from: upstream.server,
+    incarnation: upstream.incarnation,
+    nextPage: 0,
+    upTo: null,
+    flushing: false,
+    progressAt: replica.nowMs,
+  }
+  if (replica.reportState === 'synced') replica.reportState = 'member' // no longer
+  persistRewrite(replica, { type: 'reset', to: from }, out)
+}
+
+/**
+ * Stores a page. It was read when it was sent, so it may hold versions newer than `from`. That does no harm:
+ * the link brings it before every entry that committed after the reading, and the store skips a write that is
+ * older than the version it has. So the entries, applied over the pages, end in the source's state.
+ */
+export function storePage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
+  for (const item of message.items) replica.store.putSnapshotItem(item)
+  for (const part of message.sessions)
+    replica.store.putSnapshotSession(withPart(replica.store.session(part.session), part))
+  incoming.nextPage++
+  incoming.progressAt = replica.nowMs
+  if (message.done) incoming.upTo = message.upTo
+}
+
+/** Flushes the store once all pages are in and the entries that complete them are applied. */
+export function advanceIncoming(replica: Replica, out: Outbox): void {
+  const { incoming, log } = replica
+  if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
+    return
+  incoming.flushing = true
+  replica.flushesPending++
+  replica.store.setMeta({ receivingSnapshot: false })
+  out.flushStore()
+}
+
+/** Completes the snapshot: it would survive a power cut now, so the replica is whole. */
+export function onStoreFlushed(replica: Replica, out: Outbox): void {
+  replica.flushesPending = Math.max(0, replica.flushesPending - 1)
+  if (replica.flushesPending === 0 && replica.slots.kept !== null) replica.slots.kept.isOnDisk = true
+  if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
+  out.note(`holds a whole snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
+  replica.incoming = null
+}

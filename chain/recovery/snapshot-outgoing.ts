@@ -1,0 +1,233 @@
+/** Sends a snapshot: pages are read from the clean store when they are sent, a few at a time. */
+import type { ChainMessage, SnapshotSession } from '../../protocol/chain-messages.ts'
+import {
+  asKey,
+  asMillis,
+  asSeq,
+  asSessionId,
+  type Key,
+  NO_SEQ,
+  type Seq,
+  type ServerId,
+} from '../../protocol/ids.ts'
+import { chainMessageBytes, originBytes } from '../../protocol/message-bytes.ts'
+import type { Outbox } from '../events.ts'
+import type { ChainLimits } from '../limits.ts'
+import type { DownstreamLink, OutgoingSnapshot, Replica, SentPage, SnapshotCursor } from '../state.ts'
+import type { CleanStore, SessionRecord, StoredItem } from '../store/clean-store.ts'
+
+type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
+
+export function beginOutgoing(replica: Replica): OutgoingSnapshot {
+  return {
+    // The number is unique in an incarnation of this server. The receiver keeps it with the server's
+    // incarnation.
+    transfer: ++replica.transfers,
+    sent: { key: null, keysDone: false, session: asSessionId(0), result: null },
+    sentLast: false,
+    nextPage: 0,
+    unconfirmed: [],
+    isBusy: false,
+    pausedUntil: asMillis(0),
+    gathersUntil: asMillis(0),
+  }
+}
+
+/** Goes back to the last confirmed page after a break of the link. */
+export function rewindOutgoing(snapshot: OutgoingSnapshot): void {
+  const first = snapshot.unconfirmed[0]
+  if (first !== undefined) {
+    snapshot.sent = first.before
+    snapshot.sentLast = false
+  }
+  snapshot.unconfirmed = []
+  snapshot.nextPage = 0
+}
+
+/** Sends the next pages. Called when a turn ends, behind that turn's entries. */
+export function pumpSnapshot(replica: Replica, out: Outbox): void {
+  const { downstream, config, limits } = replica
+  const snapshot = downstream?.snapshot ?? null
+  if (downstream === null || snapshot === null || config === null) return
+  while (!snapshot.sentLast && mayCopy(replica, snapshot) && out.maySend?.(downstream.server) !== false) {
+    const before = snapshot.sent
+    const { items, sessions, sent, isLast } = nextPage(replica.store, snapshot, limits.snapshotPageBytes)
+    const message = {
+      type: 'snapshot-page',
+      epoch: config.epoch,
+      attempt: downstream.attempt,
+      page: snapshot.nextPage++,
+      items,
+      sessions,
+      done: isLast,
+      upTo: replica.log.commit.seq,
+    } as const
+    snapshot.sent = sent
+    snapshot.sentLast = isLast
+    snapshot.unconfirmed.push({
+      page: message.page,
+      before,
+      bytes: chainMessageBytes(message),
+      sentAt: replica.nowMs,
+      requests: requestsOf(replica),
+    })
+    out.send(downstream.server, message)
+  }
+}
+
+/** While clients use this replica, one page is on the way at a time, and their time follows it. */
+function mayCopy({ nowMs, limits }: Replica, snapshot: OutgoingSnapshot): boolean {
+  if (snapshot.isBusy && (nowMs < snapshot.pausedUntil || snapshot.unconfirmed.length > 0)) return false
+  return hasRoom(snapshot, limits)
+}
+
+/** Requests that this replica has taken part in. Copying must not hold them up. */
+const requestsOf = ({ counters, log }: Replica): number =>
+  counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
+
+/** A longer pause would look like a link that has stalled. */
+const PAUSE_MS_MAX = 500
+
+/**
+ * Leaves time to the clients after a page. The time until it was confirmed tells what a page costs: at this
+ * server, on the network, and at the joiner, which may run on the same machine.
+ */
+function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage): void {
+  const { nowMs, limits } = replica
+  snapshot.isBusy = requestsOf(replica) !== page.requests
+  const pauseMs = (nowMs - page.sentAt) * (1 / limits.copyShare - 1)
+  snapshot.pausedUntil = asMillis(nowMs + Math.min(pauseMs, PAUSE_MS_MAX))
+}
+
+/** A page is as large as its last value or result makes it, so fewer large ones may be on the way. */
+function hasRoom({ unconfirmed }: OutgoingSnapshot, limits: ChainLimits): boolean {
+  return (
+    unconfirmed.length < limits.snapshotPagesInFlight && pagesBytes(unconfirmed) < limits.inFlightBytesMax
+  )
+}
+
+const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
+  pages.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Size of the entries and pages that were sent to the successor or joiner and are not confirmed. */
+export const bytesOnWay = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
+  unconfirmedBytes + (snapshot === null ? 0 : pagesBytes(snapshot.unconfirmed))
+
+interface Page {
+  readonly items: readonly StoredItem[]
+  readonly sessions: readonly SnapshotSession[]
+  /** Where the next page begins. */
+  readonly sent: SnapshotCursor
+  readonly isLast: boolean
+}
+
+function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: number): Page {
+  const from = snapshot.sent
+  if (from.keysDone) return sessionsPage(store, from, bytesMax)
+  // Only the first confirmed page shows whether clients use this replica.
+  const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
+  const { items, more } = scanBounded(store, {
+    prefix: asKey(''),
+    after: from.key,
+    limit: isBusy ? ITEMS_WHILE_BUSY : ITEMS_PER_PAGE,
+    bytesMax,
+  })
+  const sent = { ...from, key: items.at(-1)?.key ?? from.key, keysDone: !more }
+  return { items, sessions: [], sent, isLast: false }
+}
+
+const ITEMS_PER_PAGE = 2048
+/** Clients wait while a page is read, so its size adds to their slowest requests. */
+const ITEMS_WHILE_BUSY = 512
+
+/**
+ * Fills a page with client sessions. Results are as large as the values in them, and those of one session may
+ * exceed a page, or even a frame. So a page ends with the result that makes it reach `bytesMax`, even inside
+ * a session.
+ */
+function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Page {
+  const sessions: SnapshotSession[] = []
+  let { session, result } = from
+  let bytes = 0
+  while (bytes < bytesMax) {
+    const record = result === null ? store.sessionsAfter(session, 1)[0] : store.session(session)
+    if (record === undefined) break
+    if (record !== null) {
+      const part = partOf(record, result ?? NO_SEQ, bytesMax - bytes)
+      sessions.push(part.session)
+      bytes += part.bytes
+      session = record.session
+      result = part.next
+      // The session has ended since its first results were sent.
+    } else result = null
+  }
+  const isLast = result === null && store.sessionsAfter(session, 1).length === 0
+  return { items: [], sessions, sent: { ...from, session, result }, isLast }
+}
+
+/**
+ * Returns the results after `after`, up to the one that makes them reach `bytesMax`. `next` is null if none
+ * is left.
+ */
+function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
+  const { session, owner, lastSeq } = record
+  const left = record.origins.filter(({ seq }) => seq > after)
+  let bytes = SESSION_BYTES
+  let count = 0
+  for (const { origin } of left) {
+    if (bytes >= bytesMax && count > 0) break
+    bytes += originBytes(origin)
+    count++
+  }
+  const origins = left.slice(0, count)
+  const next = count < left.length ? (origins.at(-1)?.seq ?? null) : null
+  // Name no more than was sent, because the receiver skips entries up to `lastSeq`.
+  return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
+}
+
+const SESSION_BYTES = 32
+
+/**
+ * Adds a received part to what the receiver holds of a session. Earlier parts, and entries that were applied
+ * between them, stay. `answeredBelow` tells what the source has forgotten, as it does in an entry.
+ */
+export function withPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
+  if (held === null) return part
+  const bySeq = new Map([...held.origins, ...part.origins].map((kept) => [kept.seq, kept]))
+  const newestFirst = [...bySeq.values()].sort((a, b) => b.seq - a.seq)
+  let answeredBelow = 0
+  const origins = newestFirst.filter(({ origin }) => {
+    const isWanted = origin.requestNumber >= answeredBelow
+    answeredBelow = Math.max(answeredBelow, origin.answeredBelow)
+    return isWanted
+  })
+  const lastSeq = asSeq(Math.max(held.lastSeq, part.lastSeq))
+  return { session: part.session, owner: part.owner, lastSeq, origins: origins.reverse() }
+}
+
+/** Scans until `bytesMax` bytes are gathered, because values may be large. */
+export function scanBounded(
+  store: CleanStore,
+  options: { prefix: Key; after: Key | null; limit: number; bytesMax: number },
+): { items: StoredItem[]; more: boolean } {
+  const items = store.scan(options)
+  const last = items.at(-1)
+  if (last === undefined) return { items, more: false }
+  return {
+    items,
+    more: store.scan({ prefix: options.prefix, after: last.key, limit: 1, keysOnly: true }).length > 0,
+  }
+}
+
+export function onSnapshotAck(replica: Replica, from: ServerId, message: SnapshotAck): void {
+  const { downstream } = replica
+  const snapshot = downstream?.snapshot
+  if (downstream?.server !== from || downstream.attempt !== message.attempt || !snapshot) return
+  downstream.heardAt = replica.nowMs
+  for (let page = snapshot.unconfirmed[0]; page !== undefined && page.page <= message.page; ) {
+    snapshot.unconfirmed.shift()
+    pauseAfter(replica, snapshot, page)
+    page = snapshot.unconfirmed[0]
+  }
+  if (snapshot.sentLast && snapshot.unconfirmed.length === 0) downstream.snapshot = null
+}

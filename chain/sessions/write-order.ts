@@ -1,0 +1,44 @@
+/**
+ * Keeps a client's pipelined writes in their order (PROTOCOL, "The order of writes"). A write names the
+ * writes of its session that must precede it, and gets an entry only behind theirs. So it does not matter why
+ * one of those is missing: it may have been refused, parked or lost, or have gone to another head.
+ */
+import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { Failure, WriteResult } from '../../protocol/commands.ts'
+import type { RequestNumber } from '../../protocol/ids.ts'
+import { failure } from '../commands/refusals.ts'
+import type { Replica } from '../state.ts'
+
+/** Refuses a write unless the log of this head has all the writes that it follows, committed or not. */
+export function refuseOutOfOrder({ log, store }: Replica, identity: RequestIdentity | null): Failure | null {
+  if (identity?.after === undefined) return null
+  const { session } = identity
+  return refuseUnlessLogged(identity, (earlier) => {
+    const dirty = log.dirtyRequest(session, earlier)
+    const result =
+      dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
+    return result ?? null
+  })
+}
+
+/**
+ * Refuses a write unless each write that it follows has been carried out here.
+ *
+ * A result that is forgotten does not count, and neither does the entry of a `settle`: in both cases the
+ * client may have given the earlier write a new number, and that write may still be to come.
+ *
+ * @param resultOf - returns the logged result of a request of the same session; null: there is none.
+ */
+export function refuseUnlessLogged(
+  { session, requestNumber, after }: RequestIdentity,
+  resultOf: (earlier: RequestNumber) => WriteResult | null,
+): Failure | null {
+  if (after === undefined) return null
+  for (const earlier of after) {
+    const result = resultOf(earlier)
+    if (result !== null && !(result.type === 'refused' && result.code === 'WRONG_CHAIN')) continue
+    const message = `request ${requestNumber} of session ${session} follows request ${earlier}, which is missing`
+    return failure('OUT_OF_ORDER', message)
+  }
+  return null
+}

@@ -1,0 +1,157 @@
+/**
+ * Ownership of slots (ARCHITECTURE §3.4). The configuration decides who has a slot. There is one exception:
+ * between the entry by which a chain gives slots up and the configuration that says who has them then, nobody
+ * writes them. Writes wait for that configuration here. Reads go on (`slot-reads.ts`).
+ */
+import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type { Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
+import { rangesHave, rangesWithout, slotOf } from '../../protocol/slots.ts'
+import { failure } from '../commands/refusals.ts'
+import type { ClientRead, ClientRequest, Outbox } from '../events.ts'
+import { park, parkEarly, parkUnconfirmed } from '../parking/parked.ts'
+import type { Replica } from '../state.ts'
+import { GIVEN_KEY, type GivenUp, recordOf, STATE_KEY, slotOfStored, slotStateOf } from './slot-records.ts'
+import { committedVersion } from './version-clock.ts'
+
+/** Returns the record by which this chain gives up slots; null if that move has already ended. */
+function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
+  if (record === null || config?.moving?.from !== chain) return null
+  const given = recordOf<GivenUp>(record.value)
+  return given.move > lastMoveOf(config) ? given : null
+}
+
+export const cleanGiven = (replica: Replica): GivenUp | null =>
+  replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(GIVEN_KEY)) : null
+
+/** Returns the record by which this chain gives up slots, also if its entry has not committed. */
+export function newestGiven(replica: Replica): GivenUp | null {
+  if (replica.config?.moving?.from !== replica.chain) return null
+  const dirty = replica.log.newestDirtyVersion(GIVEN_KEY)
+  if (dirty === null) return cleanGiven(replica)
+  return dirty.write.value === null ? null : givenUp(replica, { value: dirty.write.value })
+}
+
+type Command = ReadCommand | WriteCommand
+const isOf = (given: GivenUp, key: Key): boolean => rangesHave(given.slots, slotOf(key))
+
+/** Whether a command names a slot that this chain gives up, also if that entry has not committed. */
+export function touchesGiven(replica: Replica, command: Command): boolean {
+  const given = newestGiven(replica)
+  if (given === null) return false
+  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
+}
+
+/**
+ * Returns the version at which this replica answers a read of slots that it gives up; null: the read waits.
+ *
+ * It counts as a read just before the entry that gives the slots up, so a client that follows the changes
+ * from there still meets that entry. A scan has no such version. Once that entry has committed, a read that
+ * also names other slots has none either.
+ */
+function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
+  const given = newestGiven(replica)
+  if (given === null || command.type === 'scan') return null
+  if (replica.log.isDirty(GIVEN_KEY)) return committedVersion(replica)
+  if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
+  return asSeq(versionGiven(replica) - 1)
+}
+
+/** The version of the entry that gave the slots up: nothing in them has a greater one. */
+export const versionGiven = (replica: Replica): Seq =>
+  replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
+
+/**
+ * Answers a request if this chain does not own all of its slots, or gives some of them up.
+ *
+ * @param command - names the keys. After the run of a procedure, these are all that it has used.
+ * @returns whether the request was taken: it was refused, or waits for the next configuration.
+ */
+export function refusedForSlots(
+  replica: Replica,
+  asked: ClientRequest,
+  out: Outbox,
+  command = asked.command,
+): boolean {
+  if (refusedAsForeign(replica, asked, out, command)) return true
+  if (!touchesGiven(replica, command)) return false
+  park(replica, asked.request, notHere(replica))
+  return true
+}
+
+/** Refuses a request for slots that this chain does not own, or lets it wait if they are about to come. */
+function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, command: Command): boolean {
+  const { request } = asked
+  const { config } = replica
+  if (config === null || !hasMoves(config)) return false
+  const keys = keysOfCommand(command)
+  const isWrong =
+    command.type === 'scan'
+      ? command.lastMove !== undefined && command.lastMove !== lastMoveOf(config)
+      : !keys.every((key) => rangesHave(config.slots, slotOf(key)))
+  if (!isWrong) return false
+  if (areToCome(replica, keys)) parkEarly(replica, asked, notHere(replica))
+  else out.reply(request, notHere(replica))
+  return true
+}
+
+export type Answerable = ClientRead & {
+  /** The tail has named a commit point after the read began, so it does not matter which keys are dirty. */
+  readonly isAsked?: boolean
+  /** The chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+  readonly isConfirmed?: boolean
+}
+
+/**
+ * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
+ * waits for the next configuration or for an answer of the chain that takes them over.
+ */
+export function versionToRead(
+  replica: Replica,
+  read: Answerable,
+  out: Outbox,
+  command = read.command,
+): Seq | null {
+  if (refusedAsForeign(replica, read, out, command)) return null
+  if (!touchesGiven(replica, command)) return committedVersion(replica)
+  const version = versionOfGiven(replica, command)
+  if (version === null) park(replica, read.request, notHere(replica))
+  else if (read.isConfirmed) return version
+  else parkUnconfirmed(replica, read, notHere(replica))
+  return null
+}
+
+/**
+ * Whether this chain holds all of these slots, and only waits to be told that they are its own. The client
+ * may have heard of it before. If it were sent back, it would be sent here again.
+ */
+export function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
+  const move = config?.moving
+  if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
+  return keys.every((key) => rangesHave([...config.slots, ...move.slots], slotOf(key)))
+}
+
+export const notHere = ({ chain }: Replica): Failure =>
+  failure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
+
+/**
+ * Returns a function that tells the stored keys of this chain from copies for a move and leftovers of one.
+ * Null: all are its own.
+ */
+export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
+  const { config } = replica
+  if (config === null || !hasMoves(config)) return null
+  const slots = rangesWithout(config.slots, newestGiven(replica)?.slots ?? [])
+  return (key) => {
+    const slot = slotOfStored(key)
+    return slot === null || rangesHave(slots, slot)
+  }
+}
+
+/** Counts the committed keys in this chain's slots. Null: a move has left an unknown number of others. */
+export function ownKeyCount({ config, store }: Replica): number | null {
+  if (config === null || !hasMoves(config)) return store.keyCount
+  const { copy, swept } = slotStateOf(store.get(STATE_KEY))
+  return swept === lastMoveOf(config) ? store.keyCount - (copy?.keys ?? 0) : null
+}

@@ -1,0 +1,48 @@
+/**
+ * A move ends only when the members of both chains have it on their disks, whatever the durability of the
+ * cluster is. The new chain needs the keys, because the old one deletes them. The old chain needs the results
+ * of their writes. Otherwise:
+ * 1. c0 commits an increment, and c1 copies it. The client gets no answer.
+ * 2. The move ends, and c0 forgets the increment in a power cut.
+ * 3. c0 tells the client that it never took effect, and the client sends it to c1.
+ */
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { Outbox } from '../events.ts'
+import type { Replica } from '../state.ts'
+import { cleanGiven, newestGiven } from './slot-owner.ts'
+import { STATE_KEY, slotStateOf } from './slot-records.ts'
+
+/** Brings this replica's part of a move to the disk, once it is whole. */
+export function keepSlots(replica: Replica, out: Outbox): void {
+  const { slots } = replica
+  const isOnDisk = out.isSynced?.() === true
+  const part = wholePart(replica, isOnDisk)
+  if (part?.move === slots.kept?.move && part?.epoch === slots.kept?.epoch) return
+  slots.kept = part === undefined ? null : { ...part, isOnDisk }
+  if (part === undefined || isOnDisk) return
+  replica.flushesPending++
+  out.flushStore()
+}
+
+function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
+  const { config, store, log, slots } = replica
+  if (config?.moving === undefined || !replica.serving) return undefined
+  const { number: move, from } = config.moving
+  if (from === replica.chain) {
+    // A synced log is enough, so this report need not wait for the commit. A store has only clean entries.
+    const given = isSynced ? newestGiven(replica) : cleanGiven(replica)
+    const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
+    return isHere ? { move, epoch: config.epoch } : undefined
+  }
+  if (log.isDirty(STATE_KEY)) return slots.kept ?? undefined
+  const { copy } = slotStateOf(store.get(STATE_KEY))
+  if (copy?.move !== move || copy.wholeIn === null) return undefined
+  return { move, epoch: copy.wholeIn, version: copy.version }
+}
+
+/** The move that this replica tells the manager about. */
+export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
+  if (kept === null) return undefined
+  const { isOnDisk, ...took } = kept
+  return isOnDisk ? took : undefined
+}

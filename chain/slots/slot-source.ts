@@ -1,0 +1,168 @@
+/**
+ * How a chain gives slots to another one: the pages that the other head asks for, and the entry that ends it.
+ */
+import { lastMoveOf } from '../../protocol/chain-config.ts'
+import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
+import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
+import { asKey, asMillis, asSeq, type Key, type Position, type ServerId } from '../../protocol/ids.ts'
+import { rangesHave, type SlotRange } from '../../protocol/slots.ts'
+import { Budget } from '../background/budget.ts'
+import type { Outbox } from '../events.ts'
+import { isHead, type Replica } from '../state.ts'
+import { appendAtHead } from '../write-path.ts'
+import { newestGiven, versionGiven } from './slot-owner.ts'
+import { GIVEN_KEY, recordToBytes, slotOfStored } from './slot-records.ts'
+import { committedVersion } from './version-clock.ts'
+
+type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
+type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
+
+/** Keys of the store that one question looks at. Most of them may be of other slots. */
+const KEYS_LOOKED_AT = 512
+/** Approximate size of one item without its key and value. */
+const ITEM_BYTES = 32
+
+export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsRequest, out: Outbox): void {
+  const move = replica.config?.moving
+  if (!isHead(replica) || !replica.serving || replica.config === null) return
+  if (move === undefined && lastMoveOf(replica.config) < message.move) {
+    // The asker has heard of the move first.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  if (move === undefined) return
+  if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
+  // If the first question is repeated, the asker may still take the first answer.
+  if (message.upTo !== null || replica.slots.copied?.move !== move.number)
+    replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
+  const given = newestGiven(replica)
+  if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
+    // The answer can be the last one once that entry has committed.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  if (given !== null && message.hasAll && message.upTo !== null && isNotBefore(message.upTo, given.at))
+    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
+  const page = pageFor(replica, message, move.slots)
+  const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
+  out.tellChain?.(
+    message.chain,
+    { server: from },
+    {
+      ...page,
+      ...(isUpToDate && given !== null && { isLast: true, version: versionGiven(replica) }),
+    },
+  )
+  if (isUpToDate && given === null) giveUp(replica, out)
+}
+
+/** Whether a position of this log is that of an entry, or a later one. The log may have forgotten both. */
+const isNotBefore = (position: Position, entry: Position): boolean =>
+  position.epoch >= entry.epoch && position.seq >= entry.seq
+
+/** The asker has everything, and asks only whether that is still so. */
+const lastPage = (replica: Replica, { epoch, question, after }: SlotsRequest, upTo: Position): SlotsPage => ({
+  type: 'slots-page',
+  epoch: replica.config?.epoch ?? upTo.epoch,
+  askedIn: epoch,
+  question,
+  items: [],
+  upTo,
+  after,
+  hasAll: true,
+  isLast: true,
+  version: versionGiven(replica),
+})
+
+/** Answers the question that waited for a configuration, or until the slots were given up for good. */
+export function answerHeldRequest(replica: Replica, out: Outbox): void {
+  const { heldRequest } = replica.slots
+  if (heldRequest === null || replica.log.isDirty(GIVEN_KEY)) return
+  replica.slots.heldRequest = null
+  onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
+}
+
+/** Appends the entry after which this chain takes no more writes in the slots of its move. */
+function giveUp(replica: Replica, out: Outbox): void {
+  const move = replica.config?.moving
+  if (move === undefined) return
+  const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
+  const value = recordToBytes({ move: move.number, to: move.to, slots: move.slots, at })
+  const writes = [{ key: GIVEN_KEY, value, expiresAtWallMs: asMillis(0) }]
+  appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
+}
+
+/**
+ * Returns what has changed since the last answer and, if that leads up to the present, the next keys. The
+ * clean store stands exactly at the commit point. So the copy is exact at each step, and a deleted key does
+ * not come back.
+ */
+function pageFor(
+  replica: Replica,
+  { epoch, upTo, after, hasAll, question }: SlotsRequest,
+  slots: readonly SlotRange[],
+): SlotsPage {
+  const { log, config } = replica
+  const items = new Map<Key, MovedItem>()
+  const isOf = (key: Key): boolean => {
+    const slot = slotOfStored(key)
+    return slot !== null && rangesHave(slots, slot)
+  }
+  const base = {
+    type: 'slots-page',
+    epoch: config?.epoch ?? log.commit.epoch,
+    askedIn: epoch,
+    question,
+    isLast: false,
+    version: committedVersion(replica),
+  } as const
+  const from = upTo ?? log.commit
+  if (from.seq > log.commit.seq || !log.has(from))
+    return { ...base, items: [], upTo: null, after: null, hasAll: false }
+  const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
+  const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)
+  const position = log.positionAt(reached) ?? from
+  if (hasAll || reached < log.commit.seq)
+    return { ...base, items: [...items.values()], upTo: position, after, hasAll }
+  const found = replica.store.scan({
+    prefix: asKey(''),
+    after,
+    limit: KEYS_LOOKED_AT,
+    bytesMax: replica.limits.snapshotPageBytes,
+  })
+  for (const item of found) if (isOf(item.key)) items.set(item.key, item)
+  const last = found.at(-1)?.key ?? null
+  return { ...base, items: [...items.values()], upTo: position, after: last ?? after, hasAll: last === null }
+}
+
+/** Adds what the entries after `from` have written. @returns the seq up to which it has looked. */
+function addChanges(
+  { log, limits }: Replica,
+  from: number,
+  isWanted: (key: Key) => boolean,
+  items: Map<Key, MovedItem>,
+) {
+  let bytes = 0
+  let seq = asSeq(from)
+  const budget = new Budget(limits)
+  while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
+    const entry = log.entryAt(asSeq(seq + 1))
+    if (entry === null) break
+    seq = entry.seq
+    budget.skip(0)
+    for (const { key } of entry.writes) budget.skip(key.length)
+    bytes += addWrites(entry, isWanted, items)
+  }
+  return seq
+}
+
+function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, MovedItem>): number {
+  let bytes = 0
+  for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
+    if (!isWanted(key)) continue
+    items.set(key, { key, value, version: versionOfWrite(entry, i), expiresAtWallMs })
+    bytes += ITEM_BYTES + key.length + (value?.length ?? 0)
+  }
+  return bytes
+}

@@ -1,0 +1,211 @@
+/**
+ * How a chain takes over slots of another one (ARCHITECTURE §3.4). Its head asks the other head page by
+ * page, and appends each page as one entry, together with the position that it leads to. So whoever is the
+ * head next goes on there. Until the configuration gives the slots to this chain, nobody is shown any of it.
+ */
+import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
+import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
+import { isReserved } from '../../protocol/collections.ts'
+import { asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
+import { rangesHave, rangesHaveAll } from '../../protocol/slots.ts'
+import { Budget } from '../background/budget.ts'
+import type { Outbox } from '../events.ts'
+import { endsItsWork } from '../leaving/leaving.ts'
+import { isHead, type Replica } from '../state.ts'
+import type { StoredItem } from '../store/clean-store.ts'
+import { appendAtHead, newestOf } from '../write-path.ts'
+import {
+  GIVEN_KEY,
+  recordToBytes,
+  type SlotCopy,
+  type SlotState,
+  STATE_KEY,
+  slotOfStored,
+  slotStateOf,
+} from './slot-records.ts'
+import { newestShift } from './version-clock.ts'
+
+type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
+
+/** While this much waits for its commit, the head asks for no more: clients' writes need the room, too. */
+const DIRTY_BYTES_MAX = 4 * 1024 * 1024
+/** One step deletes at most this many keys of other chains. Clients wait behind the deletions. */
+const SWEPT_AT_ONCE = 512
+
+const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
+
+/** Asks for the next page, if this is the head of a chain that takes over slots. Called when a turn ends. */
+export function askForSlots(replica: Replica, out: Outbox): void {
+  const { config, slots, log, nowMs, limits } = replica
+  const move = config?.moving
+  if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
+  const waits = slots.question !== null && nowMs - slots.question.askedAt < limits.retryMs
+  if ((slots.question?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
+  // One page of keys goes down the chain at a time, so the copy slows down when clients keep the servers
+  // busy. Pages of mere changes do not wait: the source may commit them faster than that.
+  if (slots.question?.broughtKeys === true && log.isDirty(STATE_KEY)) return
+  const { swept, copy } = newestState(replica)
+  if (swept !== lastMoveOf(config)) return
+  // Once all is here, ask only now and then whether the source has gone on to another epoch.
+  if (copy?.wholeIn != null && waits) return
+  // A repeated question keeps its number. Otherwise no answer would count on a link that is slower than this.
+  const { id: last = 0, isOpen = false } = slots.question ?? {}
+  const id = isOpen ? last : last + 1
+  slots.question = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
+  const { upTo = null, after = null, hasAll = false } = copy ?? {}
+  out.tellChain?.(move.from, 'head', {
+    type: 'slots-request',
+    epoch: config.epoch,
+    chain: replica.chain,
+    question: id,
+    move: move.number,
+    upTo,
+    after,
+    hasAll,
+  })
+}
+
+/**
+ * Takes the answer to the open question. Questions are counted anew in each epoch, so the epoch must fit:
+ * 1. n2 appends the first page, asks question 2 for the keys after it, and loses the page in a crash.
+ * 2. n2 comes back as the head in a later epoch, and begins again with the first page.
+ * 3. The old answer arrives. If it passed for that of a new question, the keys before it would be missing.
+ */
+export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
+  const { slots, config } = replica
+  const move = config?.moving
+  if (page.askedIn !== config?.epoch) return
+  if (slots.question?.id !== page.question || !slots.question.isOpen || move?.to !== replica.chain) return
+  const state = newestState(replica)
+  const broughtKeys = page.after !== (state.copy?.after ?? null)
+  slots.question = { ...slots.question, isOpen: false, broughtKeys }
+  if (!isHead(replica) || !replica.serving) return
+  if (page.upTo === null) {
+    out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
+    return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
+  }
+  const wholeIn = page.isLast ? page.epoch : null
+  if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
+  const copy: SlotCopy = {
+    move: move.number,
+    from: move.from,
+    slots: move.slots,
+    upTo: page.upTo,
+    after: page.after,
+    hasAll: page.hasAll,
+    version: page.version,
+    keys: (state.copy?.keys ?? 0) + newKeys(replica, page),
+    wholeIn,
+  }
+  // From here on, every version is greater than all that the source has given in these slots.
+  const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
+  writeState(replica, { ...state, shift, copy }, page.items, out)
+  if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
+}
+
+/** Counts the keys that clients will see and that this page adds. It is negative where it deletes more. */
+function newKeys(replica: Replica, { items }: SlotsPage): number {
+  let count = 0
+  for (const { key, value } of items) {
+    if (isReserved(key)) continue
+    const isHere = newestOf(replica, key) !== null
+    if (isHere !== (value !== null)) count += isHere ? -1 : 1
+  }
+  return count
+}
+
+/** Appends keys with the versions that they have, and the record that says how far the chain is. */
+function writeState(replica: Replica, state: SlotState, items: readonly MovedItem[], out: Outbox): void {
+  const version = asSeq(replica.log.last + 1 + state.shift)
+  const record = { key: STATE_KEY, value: recordToBytes(state), version, expiresAtWallMs: asMillis(0) }
+  appendCopies(replica, [...items, record], state.shift, out)
+}
+
+function appendCopies(replica: Replica, items: readonly MovedItem[], shift: number, out: Outbox): void {
+  const writes = items.map(({ key, value, expiresAtWallMs }) => ({ key, value, expiresAtWallMs }))
+  const copied = items.map(({ version }) => version)
+  appendAtHead(replica, { origin: null, writes, sessions: null, shift, copied }, out)
+}
+
+/**
+ * Ends a move at the head, some keys in each step: deletes what belongs to another chain now, or was copied
+ * in vain. A chain that has taken slots over has nothing to delete.
+ */
+export function sweepSlots(replica: Replica, out: Outbox): void {
+  const { config, slots, log } = replica
+  if (config === null || !hasMoves(config) || !isHead(replica) || !replica.serving) {
+    slots.sweep = null
+    return
+  }
+  if (endsItsWork(replica)) return
+  // Copies, and writes from before the slots were given up, must be in the store by now.
+  if (log.isDirty(STATE_KEY) || log.isDirty(GIVEN_KEY)) return
+  const state = newestState(replica)
+  const ended = lastMoveOf(config)
+  if (state.swept === ended) return
+  const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
+  const { copy } = state
+  const isTaken = copy?.move === ended && rangesHaveAll(config.slots, copy.slots)
+  if (isTaken || sweep.isOver) {
+    slots.sweep = null
+    return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
+  }
+  // The map alone decides. What this chain has given up is still the only copy until the map says more.
+  const isForeign = ({ key }: StoredItem) => {
+    const slot = slotOfStored(key)
+    return slot !== null && !rangesHave(config.slots, slot)
+  }
+  const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
+  const own = log.last + 1 + newestShift(replica)
+  const deletes = gone.map(({ key, version }) => ({
+    key,
+    value: null,
+    version: asSeq(Math.max(version, own)),
+    expiresAtWallMs: asMillis(0),
+  }))
+  if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
+  slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
+}
+
+/**
+ * Returns the first keys to delete, and the last key that was looked at; null: the store has no more. While
+ * no client writes, a search that finds nothing goes on for as long as its budget lasts.
+ */
+function search(
+  replica: Replica,
+  after: Key | null,
+  isIdle: boolean,
+  isForeign: (item: StoredItem) => boolean,
+) {
+  const budget = new Budget(replica.limits)
+  for (let upTo = after; ; ) {
+    const { limit, bytesMax } = budget.scanBounds
+    const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
+    const found = replica.store.scan({ prefix: asKey(''), after: upTo, ...bounds })
+    for (const { key } of found) budget.skip(key.length)
+    const gone = found.filter(isForeign)
+    upTo = found.at(-1)?.key ?? null
+    if (gone.length > 0 || upTo === null || !isIdle || budget.isSpent) return { gone, upTo }
+  }
+}
+
+/**
+ * Makes the next step without waiting for a tick, if the last one has committed and no client has written
+ * since. Larger steps would hold up the server's other chains. Called when a turn ends.
+ */
+export function sweepWhileIdle(replica: Replica, out: Outbox): void {
+  const { slots, log } = replica
+  if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
+    sweepSlots(replica, out)
+}
+
+/**
+ * Returns what is here of slots that belong to other chains: the number of keys that were copied for a move,
+ * and whether there is anything at all, also what an earlier move has left.
+ */
+export function foreignKeys({ config, store }: Replica): { readonly copied: number; readonly any: boolean } {
+  if (config === null || !hasMoves(config)) return { copied: 0, any: false }
+  const { copy, swept } = slotStateOf(store.get(STATE_KEY))
+  const isTaken = copy !== null && rangesHaveAll(config.slots, copy.slots)
+  return { copied: isTaken ? 0 : (copy?.keys ?? 0), any: copy !== null || swept !== lastMoveOf(config) }
+}

@@ -1,0 +1,63 @@
+/**
+ * Clients know one clock for each chain: the versions of what was written there. Mostly a version is the seq
+ * of its entry. Once slots have come from a chain with greater versions, it is the seq and a shift, which
+ * only grows. So the versions of a key never go back, and a client's session tokens and positions count in
+ * versions.
+ */
+import { versionOf } from '../../protocol/entry.ts'
+import { asSeq, type Position, type Seq } from '../../protocol/ids.ts'
+import type { Replica } from '../state.ts'
+import { STATE_KEY, slotStateOf } from './slot-records.ts'
+
+/** The shift at the commit point. */
+function cleanShift({ log, store }: Replica): number {
+  if (log.cleanShift !== null) return log.cleanShift
+  log.cleanShift = slotStateOf(store.hasParts ? store.get(STATE_KEY) : null).shift
+  return log.cleanShift
+}
+
+/** The shift of the newest entry, dirty or not, and so of the next one. */
+export function newestShift(replica: Replica): number {
+  const { log } = replica
+  if (log.dirtyCount === 0) return cleanShift(replica)
+  return log.entryAt(log.last)?.shift ?? 0
+}
+
+/** The version that everything up to the commit point has. */
+export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.commit.seq + cleanShift(replica))
+
+export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
+
+/**
+ * Returns the position in the log of a version that a client names: that of the newest entry that is not
+ * above it. The seq is below the log's base where the log no longer holds what follows.
+ */
+export function positionAt(replica: Replica, { epoch, seq: version }: Position): Position {
+  const { log } = replica
+  const shift = newestShift(replica)
+  const direct = asSeq(version - shift)
+  if (shift === 0 || direct >= log.last || log.entryAt(direct)?.shift === shift) return { epoch, seq: direct }
+  let [low, high] = [log.base.seq as number, log.last as number]
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2)
+    if (versionAt(replica, middle) <= version) low = middle
+    else high = middle - 1
+  }
+  const isKept = low > log.base.seq || low === 0 || versionAt(replica, low + 1) === version + 1
+  return { epoch, seq: asSeq(isKept ? low : low - 1) }
+}
+
+/** Returns a position in the log as clients are told it. */
+export function versionedPosition(replica: Replica, { epoch, seq }: Position): Position {
+  const { log } = replica
+  const shift = newestShift(replica)
+  if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
+  const entry = log.entryAt(seq)
+  const version = entry === null ? versionAt(replica, seq + 1) - 1 : versionOf(entry)
+  return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
+}
+
+function versionAt({ log }: Replica, seq: number): number {
+  const entry = log.entryAt(asSeq(seq))
+  return entry === null ? Number.POSITIVE_INFINITY : versionOf(entry)
+}

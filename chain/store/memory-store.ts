@@ -1,0 +1,346 @@
+// The clean store as plain data, for the simulator, the teaching page and clusters without a disk. Its parts
+// (ordered keys, expiry index, session table) also serve the overlay of the store on disk.
+import { OPERATORS } from '../../protocol/access.ts'
+import { isReserved } from '../../protocol/collections.ts'
+import type { Versioned } from '../../protocol/commands.ts'
+import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
+import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
+import { asKey, asMillis, asSessionId, NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
+import type {
+  CleanStore,
+  Due,
+  ScanOptions,
+  SessionRecord,
+  SessionResults,
+  SessionUse,
+  StoredItem,
+  StoreMeta,
+} from './clean-store.ts'
+import { LiveSession } from './live-session.ts'
+import { SortedList } from './sorted-list.ts'
+
+/** The position before the first entry. */
+export const EMPTY_POSITION: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+
+/** The facts about a store that was never used. */
+export const EMPTY_META: StoreMeta = {
+  applied: EMPTY_POSITION,
+  memberEpoch: NO_EPOCH,
+  receivingSnapshot: false,
+}
+
+const NEVER = asMillis(0)
+
+/** This pair comes before those of all keys that expire. */
+export const SOONEST: Due = { key: asKey(''), at: NEVER }
+
+/** A scan with `keysOnly` has this in place of each value. */
+export const NO_VALUE = new Uint8Array(0)
+
+/** Keeps a {@link CleanStore} in memory. Nothing survives the process. */
+export class MemoryStore implements CleanStore {
+  readonly #items = new Map<Key, Versioned>()
+  readonly #keys = new OrderedKeys()
+  readonly #expiries = new ExpiryIndex()
+  readonly #sessions = new SessionTable()
+  #meta = EMPTY_META
+  #partCount = 0
+
+  get(key: Key): Versioned | null {
+    return this.#items.get(key) ?? null
+  }
+
+  scan(options: ScanOptions): StoredItem[] {
+    const found: StoredItem[] = []
+    let bytes = 0
+    if (options.limit <= 0) return found
+    for (const key of this.#keys.from(scanStart(options))) {
+      if (!key.startsWith(options.prefix)) break
+      if (key === options.after) continue
+      const item = this.#items.get(key)
+      if (item === undefined) continue
+      const value = options.keysOnly ? NO_VALUE : item.value
+      found.push({ key, value, version: item.version, expiresAtWallMs: item.expiresAtWallMs })
+      bytes += key.length + value.length
+      if (found.length >= options.limit || bytes >= (options.bytesMax ?? Infinity)) break
+    }
+    return found
+  }
+
+  apply(entry: Entry): void {
+    let i = 0
+    for (const { key, value, expiresAtWallMs } of entry.writes) {
+      const stored = this.#items.get(key)
+      const version = versionOfWrite(entry, i++)
+      if (stored !== undefined && stored.version > version) continue
+      if (value === null) this.#delete(key)
+      else this.#put(key, { value, version, expiresAtWallMs })
+    }
+    this.#sessions.apply(entry)
+    this.#meta = { ...this.#meta, applied: { epoch: entry.epoch, seq: entry.seq } }
+  }
+
+  putSnapshotItem(item: StoredItem): void {
+    const stored = this.#items.get(item.key)
+    if (stored !== undefined && stored.version > item.version) return
+    const { value, version, expiresAtWallMs } = item
+    this.#put(item.key, { value, version, expiresAtWallMs })
+  }
+
+  putSnapshotSession(record: SessionRecord): void {
+    this.#sessions.put(record)
+  }
+
+  clear(): void {
+    this.#items.clear()
+    this.#partCount = 0
+    this.#keys.clear()
+    this.#expiries.clear()
+    this.#sessions.clear()
+    this.#meta = { ...EMPTY_META, memberEpoch: this.#meta.memberEpoch }
+  }
+
+  setMeta(meta: Partial<StoreMeta>): void {
+    this.#meta = { ...this.#meta, ...meta }
+  }
+
+  get meta(): StoreMeta {
+    return this.#meta
+  }
+
+  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
+    return firstOf(this.#expiries.until(wallMs, from), limit)
+  }
+
+  session(session: SessionId): SessionRecord | null {
+    return this.#sessions.copy(session)
+  }
+
+  results(session: SessionId): SessionResults | null {
+    return this.#sessions.results(session)
+  }
+
+  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+    return this.#sessions.after(after, limit)
+  }
+
+  get keyCount(): number {
+    return this.#items.size - this.#partCount
+  }
+
+  get hasParts(): boolean {
+    return this.#partCount > 0
+  }
+
+  get sessionCount(): number {
+    return this.#sessions.count
+  }
+
+  sessionUse(owner?: string): SessionUse {
+    return this.#sessions.use(owner)
+  }
+
+  #put(key: Key, item: Versioned): void {
+    if (!this.#items.has(key)) {
+      this.#keys.add(key)
+      if (isReserved(key)) this.#partCount++
+    }
+    this.#items.set(key, item)
+    this.#expiries.set(key, item.expiresAtWallMs)
+  }
+
+  #delete(key: Key): void {
+    if (this.#items.delete(key) && isReserved(key)) this.#partCount--
+    this.#keys.delete(key)
+    this.#expiries.set(key, NEVER)
+  }
+}
+
+/** Returns the least key at which a scan may find something. The scan must still skip `after` itself. */
+export function scanStart(options: { prefix: Key; after: Key | null }): Key {
+  return options.after !== null && options.after > options.prefix ? options.after : options.prefix
+}
+
+/** Keys in byte order. New keys are put in order only when somebody scans, so that a write costs little. */
+export class OrderedKeys {
+  readonly #sorted = new SortedList<Key>((a, b) => a < b)
+  readonly #added = new Set<Key>()
+
+  /** Adds a key that is not there. */
+  add(key: Key): void {
+    this.#added.add(key)
+  }
+
+  delete(key: Key): void {
+    if (!this.#added.delete(key)) this.#sorted.delete(key)
+  }
+
+  clear(): void {
+    this.#sorted.clear()
+    this.#added.clear()
+  }
+
+  /** Yields the keys that are `start` or greater, ascending. No key may be added or deleted meanwhile. */
+  from(start: Key): Generator<Key, void> {
+    for (const key of this.#added) this.#sorted.add(key)
+    this.#added.clear()
+    return this.#sorted.from(start)
+  }
+}
+
+/** Keys by time of expiry. */
+export class ExpiryIndex {
+  readonly #current = new Map<Key, Due>()
+  readonly #sorted = new SortedList(isSooner)
+
+  /** Sets when `key` expires; 0: never. */
+  set(key: Key, at: Millis): void {
+    const old = this.#current.get(key)
+    if (at === (old?.at ?? NEVER)) return
+    if (old !== undefined) this.#sorted.delete(old)
+    if (at === NEVER) {
+      this.#current.delete(key)
+      return
+    }
+    const due = { key, at }
+    this.#current.set(key, due)
+    this.#sorted.add(due)
+  }
+
+  clear(): void {
+    this.#current.clear()
+    this.#sorted.clear()
+  }
+
+  /** Yields the keys that are due at `wallMs`, in order, beginning at `from`. */
+  *until(wallMs: Millis, from: Due): Generator<Due, void> {
+    for (const due of this.#sorted.from(from)) {
+      if (due.at > wallMs) return
+      yield due
+    }
+  }
+}
+
+/** Takes the first items, at most `limit`. */
+export function firstOf<Item>(items: Iterable<Item>, limit: number, isWanted = (_: Item) => true): Item[] {
+  const found: Item[] = []
+  if (limit <= 0) return found
+  for (const item of items) if (isWanted(item) && found.push(item) >= limit) break
+  return found
+}
+
+export const isSooner = (a: Due, b: Due) => a.at < b.at || (a.at === b.at && a.key < b.key)
+
+const NOTHING: SessionUse = { count: 0, bytes: 0 }
+
+/** The client sessions of one chain. Their results are what a retry gets as an answer. */
+export class SessionTable {
+  readonly #sessions = new Map<SessionId, LiveSession>()
+  readonly #used = new Map<string, { count: number; bytes: number }>()
+  #bytes = 0
+  readonly #ids = new SortedList<SessionId>((a, b) => a < b)
+
+  get count(): number {
+    return this.#sessions.size
+  }
+
+  /** Counts the sessions of one owner or, without an owner, all of them. */
+  use(owner?: string): SessionUse {
+    return owner === undefined
+      ? { count: this.count, bytes: this.#bytes }
+      : (this.#used.get(owner) ?? NOTHING)
+  }
+
+  /** Returns the live results, which change with later entries. */
+  results(session: SessionId): SessionResults | null {
+    return this.#sessions.get(session) ?? null
+  }
+
+  /** Returns a copy, which does not change with later entries. */
+  copy(session: SessionId): SessionRecord | null {
+    return this.#sessions.get(session)?.record ?? null
+  }
+
+  after(after: SessionId, limit: number): SessionRecord[] {
+    return firstOf(this.#ids.from(asSessionId(after + 1)), limit).flatMap((id) => this.copy(id) ?? [])
+  }
+
+  /** Takes the record unless the stored one is newer. */
+  put(record: SessionRecord): void {
+    const live = this.#sessions.get(record.session)
+    if (live !== undefined && live.lastSeq > record.lastSeq) return
+    this.#set(LiveSession.of(record))
+  }
+
+  /**
+   * Applies an entry's changes to sessions that have not seen it yet, and calls `onTouched` for each changed
+   * session.
+   */
+  apply(entry: Entry, onTouched?: (session: SessionId) => void): void {
+    const { seq, origin, sessions } = entry
+    const opened = sessions?.opens === true ? asSessionId(seq) : null
+    const isNew = opened !== null && !this.#sessions.has(opened)
+    if (isNew) this.#open(opened, sessions?.owner).lastSeq = seq
+    if (opened !== null) onTouched?.(opened)
+    if (origin !== null) {
+      const { session } = origin
+      const live = this.#sessions.get(session) ?? this.#open(session)
+      if (live.lastSeq < seq || (isNew && session === opened)) {
+        const before = live.weight
+        live.apply(seq, origin)
+        this.#use(live.owner, 0, live.weight - before)
+        onTouched?.(session)
+      }
+    }
+    if (sessions?.expired === undefined) return
+    for (const expired of sessions.expired) {
+      this.#delete(expired)
+      onTouched?.(expired)
+    }
+  }
+
+  clear(): void {
+    this.#sessions.clear()
+    this.#used.clear()
+    this.#bytes = 0
+    this.#ids.clear()
+  }
+
+  /**
+   * A session without a known owner comes from a snapshot, and the page that names its owner is still to
+   * come.
+   */
+  #open(session: SessionId, owner = OPERATORS): LiveSession {
+    const live = new LiveSession(session, owner)
+    this.#set(live)
+    return live
+  }
+
+  #set(live: LiveSession): void {
+    const old = this.#sessions.get(live.session)
+    if (old === undefined) this.#ids.add(live.session)
+    else this.#use(old.owner, -1, -old.weight)
+    this.#sessions.set(live.session, live)
+    this.#use(live.owner, 1, live.weight)
+  }
+
+  #delete(session: SessionId): void {
+    const live = this.#sessions.get(session)
+    if (live === undefined) return
+    this.#sessions.delete(session)
+    this.#use(live.owner, -1, -live.weight)
+    this.#ids.delete(session)
+  }
+
+  #use(owner: string, sessions: number, bytes: number): void {
+    let used = this.#used.get(owner)
+    if (used === undefined) {
+      used = { ...NOTHING }
+      this.#used.set(owner, used)
+    }
+    used.count += sessions
+    used.bytes += bytes
+    this.#bytes += bytes
+    if (used.count === 0) this.#used.delete(owner)
+  }
+}

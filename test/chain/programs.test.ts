@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest'
+import { evaluate } from '../../chain/commands/evaluate.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { answerCall, type ProcedureOutcome } from '../../chain/programs/programs.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import type { Call, Mutation } from '../../protocol/commands.ts'
+import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+
+const KEY = asKey('k')
+const CALL: Call = { type: 'call', keys: [KEY], procedure: new Uint8Array() }
+const put = (bytes: number): Mutation => ({
+  type: 'put',
+  key: KEY,
+  value: new Uint8Array(bytes),
+  expiry: { type: 'set', atWallMs: asMillis(0) },
+})
+
+/** What a head makes of the outcome of a procedure. */
+const called = (outcome: ProcedureOutcome, keepsResult = true) =>
+  evaluate(CALL, {
+    newest: () => null,
+    seq: asSeq(7),
+    wallMs: asMillis(0),
+    limits: CHAIN_LIMITS,
+    keepsResult,
+    call: () => outcome,
+  })
+
+test('what a procedure changes is one entry, or nothing if no entry can hold it', () => {
+  const reply = new Uint8Array(3)
+  const small = called({ writes: [put(1), put(2)], reply })
+  expect(small.writes.map(({ value }) => value?.length)).toEqual([2])
+  expect(small.result).toMatchObject({ type: 'read-back', version: 7, reads: [{ value: reply }] })
+  const tooMuch = [
+    { writes: [put(CHAIN_LIMITS.valueBytesMax + 1)], reply },
+    { writes: [put(1)], reply: new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax) },
+    { writes: Array(CHAIN_LIMITS.writesPerEntryMax + 1).fill(put(0)), reply },
+  ]
+  for (const outcome of tooMuch)
+    expect(called(outcome)).toMatchObject({ writes: [], result: { type: 'refused', code: 'TOO_LARGE' } })
+})
+
+test('a reply that no entry has to hold may be as long as that of a read', () => {
+  const reply = new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax)
+  expect(called({ writes: [], reply }, false).result.type).toBe('read-back')
+})
+
+test('a reply that an entry holds has room for the largest value, as GETSET through a proxy needs', () => {
+  const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + '$8388608\r\n\r\n'.length + 1)
+  expect(called({ writes: [], reply }).result.type).toBe('read-back')
+})
+
+test('a read cannot change anything', () => {
+  const host = { store: new MemoryStore(), wallMs: asMillis(0), limits: CHAIN_LIMITS }
+  const reply = new Uint8Array(1)
+  const read = (writes: Mutation[]) =>
+    answerCall(CALL, { ...host, procedures: () => ({ writes, reply }) }, asSeq(7))
+  expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: 7 })
+  expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
+})
