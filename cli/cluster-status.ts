@@ -6,7 +6,7 @@ import type { ChainNote } from '../coordinator/manager/view.ts'
 import { type ClusterOptions, membersWanted, newestOptions } from '../protocol/cluster.ts'
 import type { Address } from '../protocol/transport.ts'
 import type { DataServerStatus } from '../server/data-server.ts'
-import { unreadyReason } from '../server/readiness.ts'
+import { unreadyReason } from '../server/status/readiness.ts'
 import { table } from './output.ts'
 
 /** The part of a server's status that is shown. `--json` prints all of it. */

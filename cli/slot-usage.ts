@@ -2,7 +2,7 @@
 
 import { json } from 'node:stream/consumers'
 import { rangesHave } from '../protocol/slots.ts'
-import { LOAD_SECONDS, type SlotSizes, zeroForEachSlot } from '../server/slot-usage.ts'
+import { LOAD_SECONDS, type SlotSizes, zeroForEachSlot } from '../server/status/slot-usage.ts'
 import { askServer, sourcesOf } from './backup/take-backup.ts'
 import type { ClusterTree } from './cluster-tree.ts'
 import { memberAccessOf } from './credentials.ts'

@@ -7,7 +7,7 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChangesResult, Failure, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { ERRORS } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
-import type { LocalCalls } from '../server/local-calls.ts'
+import type { LocalCalls } from '../server/clients/local-calls.ts'
 import type { WriteDone, WriteLane } from './store.ts'
 
 /** Writes to the heads of this server. A write may follow one that has its position in the same log. */

@@ -1,7 +1,7 @@
 /** Loads another replication protocol than the chain's, only in servers that need it. */
 import type { Replication } from '../protocol/cluster.ts'
 import { unreachable } from '../protocol/invariants.ts'
-import type { MakeHost } from '../server/replica-host.ts'
+import type { MakeHost } from '../server/hosting/replica-host.ts'
 
 /** @returns null if the data server needs no other protocol. */
 export async function makeHosts(replication: Replication): Promise<MakeHost | null> {

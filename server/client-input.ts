@@ -4,7 +4,7 @@ import type { ClientMessage } from '../protocol/client-messages.ts'
 import type { Batch } from '../protocol/codec/batch.ts'
 import { FrameError } from '../protocol/frame.ts'
 import type { HeldBytes, Holder } from '../transport/held-bytes.ts'
-import type { Outgoing } from './outgoing.ts'
+import type { Outgoing } from './network/outgoing.ts'
 import type { Scheduler, WorkQueue } from './scheduler.ts'
 
 /** A connection is not read further while so many bytes of its requests wait. */

@@ -3,7 +3,7 @@ import type { Procedures } from '../chain/programs/programs.ts'
 import { hasFixedMembers, type ReplicaReport, type Replication } from '../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
-import type { MakeHost } from './replica-host.ts'
+import type { MakeHost } from './hosting/replica-host.ts'
 
 export interface DataServerOptions {
   readonly id: ServerId

@@ -15,26 +15,26 @@ import { READERS, type ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../protocol/ids.ts'
 import type { Address } from '../protocol/transport.ts'
 import { asError } from '../runtime/as-error.ts'
-import { ChainLog } from './chain-log.ts'
-import { ClientListener } from './client-listener.ts'
+import type { ListenerTimes } from './clients/listener-times.ts'
+import { LocalCalls } from './clients/local-calls.ts'
+import { NativeListener } from './clients/native-listener.ts'
+import { SlowHolders } from './clients/slow-holders.ts'
 import { ClusterView } from './cluster-view.ts'
 import { type DataServerOptions, tickMsOf } from './data-server-options.ts'
-import { LogDurability } from './durability.ts'
-import { HostedReplicas } from './hosted-replicas.ts'
-import { Incoming, noteUnread } from './incoming.ts'
+import { HostedReplicas } from './hosting/hosted-replicas.ts'
+import { LinkShares } from './hosting/link-shares.ts'
+import { chainHosts, type HostedReplica, type HostServer, type MakeHost } from './hosting/replica-host.ts'
 import { Iteration } from './iteration.ts'
 import { KnownConfigurations } from './known-configurations.ts'
-import { LinkShares } from './link-shares.ts'
 import { ListenerTalk } from './listener-talk.ts'
-import type { ListenerTimes } from './listener-times.ts'
-import { LocalCalls } from './local-calls.ts'
-import { Outgoing } from './outgoing.ts'
+import { Incoming, noteUnread } from './network/incoming.ts'
+import { Outgoing } from './network/outgoing.ts'
 import type { Carrier, DataServerPorts, ServerWal, StoredRecord } from './ports.ts'
 import { Reconfigurations } from './reconfigurations.ts'
-import { chainHosts, type HostedReplica, type HostServer, type MakeHost } from './replica-host.ts'
 import { Scheduler } from './scheduler.ts'
-import { SlowHolders } from './slow-holders.ts'
+import { ChainLog } from './storage/chain-log.ts'
 import { DeferredStore } from './storage/deferred-store.ts'
+import { LogDurability } from './storage/durability.ts'
 import { Ticker } from './ticker.ts'
 
 const DONE = Promise.resolve()
@@ -68,7 +68,7 @@ export class DataServer {
   readonly #parts: HostServer
   readonly #shares: LinkShares
   readonly #outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
-  readonly #listener: ClientListener
+  readonly #listener: NativeListener
   #address: Address | null = null
   #ticker: Ticker | null = null
   #storageError: Error | null = null
@@ -105,7 +105,7 @@ export class DataServer {
     this.local = new LocalCalls(this.#replicas, this.view, this.scheduler)
     this.listenerTimes.set('redis', this.local.times)
     const { delegationMs } = { ...CHAIN_LIMITS, ...options.limits }
-    this.#listener = new ClientListener({
+    this.#listener = new NativeListener({
       view: this.view,
       replicas: this.#replicas,
       outgoing: this.#outgoing,

@@ -4,17 +4,17 @@
  * rests.
  */
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ChainLog } from './chain-log.ts'
-import type { ClientListener } from './client-listener.ts'
-import type { LogDurability } from './durability.ts'
-import type { HostedReplicas } from './hosted-replicas.ts'
-import type { LinkShares } from './link-shares.ts'
-import type { ListenerTimes } from './listener-times.ts'
-import type { Outgoing } from './outgoing.ts'
+import type { ListenerTimes } from './clients/listener-times.ts'
+import type { NativeListener } from './clients/native-listener.ts'
+import type { HostedReplicas } from './hosting/hosted-replicas.ts'
+import type { LinkShares } from './hosting/link-shares.ts'
+import { type HostedReplica, ReplicaHost } from './hosting/replica-host.ts'
+import type { Outgoing } from './network/outgoing.ts'
 import type { DataServerPorts } from './ports.ts'
 import type { Reconfigurations } from './reconfigurations.ts'
-import { type HostedReplica, ReplicaHost } from './replica-host.ts'
 import type { Scheduler } from './scheduler.ts'
+import type { ChainLog } from './storage/chain-log.ts'
+import type { LogDurability } from './storage/durability.ts'
 
 interface IterationParts {
   readonly ports: Pick<DataServerPorts, 'atIterationEnd' | 'clock'>
@@ -24,7 +24,7 @@ interface IterationParts {
   readonly durability: LogDurability
   readonly shares: LinkShares
   readonly outgoing: Outgoing
-  readonly listener: ClientListener
+  readonly listener: NativeListener
   readonly listenerTimes: ReadonlyMap<string, ListenerTimes>
   readonly reconfigurations: Reconfigurations
   /** Puts a configuration on the disk, before a replica sends anything under it. */

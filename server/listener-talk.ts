@@ -2,7 +2,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asChainId, asServerId, NO_EPOCH, type ServerId } from '../protocol/ids.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { Iteration } from './iteration.ts'
-import type { Outgoing } from './outgoing.ts'
+import type { Outgoing } from './network/outgoing.ts'
 
 /**
  * Stands where the name of a chain would: these messages are for the listeners of another server, not for a

@@ -1,7 +1,7 @@
 import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains } from '../../coordinator/manager/recovery.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { serverReportOf } from '../../server/report.ts'
+import { serverReportOf } from '../../server/status/report.ts'
 import { hearServers } from '../recover/from-servers.ts'
 import type { StoreArguments } from '../store.ts'
 import type { BackedUp } from './take-backup.ts'

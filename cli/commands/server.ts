@@ -54,7 +54,7 @@ export const serverCommand = command({
       refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseOpenBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) =>
-      (await import('../../server/server-process.ts')).startServerProcess({
+      (await import('../../server/process/server-process.ts')).startServerProcess({
         id: args.id,
         dataPath: args.data,
         host: args.host,

@@ -5,7 +5,7 @@ import { recoverChains, withKnownChains } from '../../coordinator/manager/recove
 import type { Kept } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../server/data-server.ts'
-import { serverReportOf } from '../../server/report.ts'
+import { serverReportOf } from '../../server/status/report.ts'
 import { toDuration } from '../arguments.ts'
 import { note } from '../output.ts'
 import type { StoreArguments } from '../store.ts'

@@ -3,7 +3,12 @@ import { replicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type HostedReplica, type HostOptions, heldBy, OutboxHost } from '../../server/replica-host.ts'
+import {
+  type HostedReplica,
+  type HostOptions,
+  heldBy,
+  OutboxHost,
+} from '../../server/hosting/replica-host.ts'
 import { createPrimaryBackup, isPrimary, type PrimaryBackup, primaryFirst } from './state.ts'
 import { step } from './step.ts'
 

@@ -1,6 +1,6 @@
 import type { Rng } from '../../coordinator/raft/events.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { MakeHost } from '../../server/replica-host.ts'
+import type { MakeHost } from '../../server/hosting/replica-host.ts'
 import { QuorumHost } from './quorum-host.ts'
 
 /**

@@ -33,7 +33,7 @@ import {
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { type HostedReplica, type HostOptions, OutboxHost } from '../../server/replica-host.ts'
+import { type HostedReplica, type HostOptions, OutboxHost } from '../../server/hosting/replica-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
 import { CommittedWork } from './committed-work.ts'
 import { epochOf, ledBy } from './group-config.ts'

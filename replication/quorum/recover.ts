@@ -4,7 +4,7 @@ import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import { RaftStorage, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asTerm } from '../../coordinator/raft/ids.ts'
-import type { HostedReplica } from '../../server/replica-host.ts'
+import type { HostedReplica } from '../../server/hosting/replica-host.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import { metaOf } from './store-snapshot.ts'
 

@@ -14,7 +14,7 @@ import { rangesHave, sumOver } from '../../protocol/slots.ts'
 import type { Route } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { DataServer } from '../data-server.ts'
-import { keepWaiting, sizesOf } from '../slot-usage.ts'
+import { keepWaiting, sizesOf } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.ts'
 

@@ -47,7 +47,7 @@ export const CHAIN_RULES = {
   'lease-from-the-reply': {
     rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
     source: {
-      file: 'server/membership.ts',
+      file: 'server/membership/membership.ts',
       find: 'incarnation.lease.renewed({ sentAtMs, ',
       replace: 'incarnation.lease.renewed({ sentAtMs: this.#server.clock.nowMs(), ',
       noticed: { by: 1, within: 10 },
@@ -91,7 +91,7 @@ export const CHAIN_RULES = {
     rule: 'an entry is durable once it was synced, not once it was written',
     replica: { step: withAllDurable },
     source: {
-      file: 'server/chain-log.ts',
+      file: 'server/storage/chain-log.ts',
       find: 'const walPosition = this.#wal.durablePosition',
       replace: 'const walPosition = this.#wal.lastPosition',
       noticed: { by: 1, within: 10 },
@@ -327,7 +327,7 @@ export const CHAIN_RULES = {
   'follows-any-cluster': {
     rule: 'a server takes part only in its own cluster',
     source: {
-      file: 'server/own-tree.ts',
+      file: 'server/membership/own-tree.ts',
       find: 'options?.clusterId === clusterId && this.#isNewest(options)',
       replace: 'options !== null && this.#isNewest(options)',
       noticed: { by: 29, within: 60 },

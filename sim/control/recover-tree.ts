@@ -3,7 +3,7 @@ import { chainIds } from '../../coordinator/manager/placement.ts'
 import { recoverChains, withKnownChains } from '../../coordinator/manager/recovery.ts'
 import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { serverReportOf } from '../../server/report.ts'
+import { serverReportOf } from '../../server/status/report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**

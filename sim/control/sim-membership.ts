@@ -1,7 +1,7 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
-import { Membership } from '../../server/membership.ts'
-import type { MembershipOptions } from '../../server/membership-ports.ts'
+import { Membership } from '../../server/membership/membership.ts'
+import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
 import { simControlPorts } from './control-ports.ts'
 import { SimIncarnation, type SimSite } from './session-platform.ts'
 

@@ -3,7 +3,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 
 /**
- * The configurations that a data server remembers, as in server/cluster-memory.ts but without files.
+ * The configurations that a data server remembers, as in server/membership/cluster-memory.ts but without files.
  * They outlive the lives of its process.
  */
 export class SimMemory {

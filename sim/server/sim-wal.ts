@@ -2,8 +2,13 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import { RECORD_TYPE, recordHeader, recordPayload, storedRecords } from '../../server/chain-records.ts'
 import type { RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../server/ports.ts'
+import {
+  RECORD_TYPE,
+  recordHeader,
+  recordPayload,
+  storedRecords,
+} from '../../server/storage/chain-records.ts'
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
 import { HeldEntries } from './chain-log.ts'
 

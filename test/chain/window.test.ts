@@ -27,7 +27,7 @@ import {
 } from '../../protocol/ids.ts'
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { Outgoing } from '../../server/outgoing.ts'
+import { Outgoing } from '../../server/network/outgoing.ts'
 import type { Carrier } from '../../server/ports.ts'
 
 const EMPTY: Position = { epoch: asEpoch(0), seq: asSeq(0) }

@@ -73,7 +73,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'coordinator/manager/placement.ts': ['mean is at least {WEIGHED_BYTES_MIN} MiB'],
     'coordinator/process/listener-limits.ts': ['coordinators grant 1000 to {LONG_SESSION_MS}'],
-    'server/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
+    'server/hosting/hosted-replicas.ts': ['at {OVERLAY_BYTES_MAX} MiB, the replica slows'],
     'runtime/storage/disk-space.ts': [
       'less than {RESERVE_BYTES} MiB of free space',
       'the reserve of {RESERVE_BYTES} MiB',
@@ -100,7 +100,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
-    'server/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
+    'server/clients/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
     'transport/tcp.ts': ['The hello has {HELLO_TIMEOUT_MS} seconds', 'there are at most {STRANGERS_MAX}.'],
   },
   'docs/REDIS.md': {

@@ -1,7 +1,7 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { asChainId, asRequestId, asServerId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
-import type { Answers, HostOptions } from '../../server/replica-host.ts'
+import type { Answers, HostOptions } from '../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { CALM } from '../../sim/cluster-shape.ts'
 import { Rng } from '../../sim/kernel/rng.ts'

@@ -17,7 +17,7 @@ const REGRESSIONS: readonly Regression[] = [
     run: { seed: 101_731 },
     found:
       'a late renewal of an incarnation that was over had the next incarnation dropped from its chain under a live lease',
-    cured: 'server/membership.ts; test/simulator/control/late-renewal.test.ts',
+    cured: 'server/membership/membership.ts; test/simulator/control/late-renewal.test.ts',
   },
   {
     run: { seed: 4 },
@@ -42,7 +42,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 64 },
     found: 'what said that the last serving member had been one left the log before its store had it',
-    cured: 'server/chain-log.ts; test/server/chain-log.test.ts',
+    cured: 'server/storage/chain-log.ts; test/server/chain-log.test.ts',
   },
   {
     run: { seed: 402_827 },
@@ -84,7 +84,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 401_226_541 },
     found: 'a server was never told of another one by coordinators that had been restored, and ignored it',
-    cured: 'server/membership.ts (meet)',
+    cured: 'server/membership/membership.ts (meet)',
   },
   {
     run: { seed: 930_000_912 },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../protocol/ids.ts'
-import { ChainLog } from '../../server/chain-log.ts'
 import type { ServerWal } from '../../server/ports.ts'
+import { ChainLog } from '../../server/storage/chain-log.ts'
 
 /** A log in memory that says up to where it was cut. */
 class CountingWal implements ServerWal {

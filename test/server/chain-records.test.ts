@@ -10,8 +10,8 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { openWal } from '../../runtime/storage/wal/wal.ts'
-import { ChainLog } from '../../server/chain-log.ts'
-import { recordWriter, storedRecords } from '../../server/chain-records.ts'
+import { ChainLog } from '../../server/storage/chain-log.ts'
+import { recordWriter, storedRecords } from '../../server/storage/chain-records.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))

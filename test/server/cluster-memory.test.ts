@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { ClusterMemory } from '../../server/cluster-memory.ts'
+import { ClusterMemory } from '../../server/membership/cluster-memory.ts'
 
 const OPTIONS: ClusterOptions = {
   clusterId: 'blue',

@@ -9,8 +9,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
-import { openDataServer } from '../../server/open-data-server.ts'
-import { unreadyReason } from '../../server/readiness.ts'
+import { openDataServer } from '../../server/process/open-data-server.ts'
+import { unreadyReason } from '../../server/status/readiness.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 const MIB = 1024 * 1024

@@ -3,7 +3,7 @@ import type { CoordinatorClient, CoordinatorState } from '../../client/coordinat
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Timers } from '../../protocol/timers.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
-import { Membership } from '../../server/membership.ts'
+import { Membership } from '../../server/membership/membership.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
 const TIMEOUT_MS = 6000

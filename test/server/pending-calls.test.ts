@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PendingCalls } from '../../server/pending-calls.ts'
+import { PendingCalls } from '../../server/clients/pending-calls.ts'
 
 describe('requests on their way', () => {
   test('each is taken once, in any order, also when very many wait', () => {

@@ -3,7 +3,7 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { reportPath, syncedPath } from '../../runtime/cluster-znodes.ts'
-import { Reports } from '../../server/reports.ts'
+import { Reports } from '../../server/membership/reports.ts'
 import { Ensemble } from '../coordinator-process/ensemble.ts'
 
 const [chain, server] = [asChainId('c0'), asServerId('n1')]

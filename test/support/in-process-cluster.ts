@@ -5,7 +5,7 @@ import type { Logger } from 'pino'
 import { startCoordinatorProcess } from '../../coordinator/process/coordinator-process.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
-import { startServerProcess } from '../../server/server-process.ts'
+import { startServerProcess } from '../../server/process/server-process.ts'
 import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 import { LONG_SESSION_MS } from './cluster.ts'
 

@@ -5,7 +5,7 @@ import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId, type Key }
 import { evenSlotRanges, slotOf } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
 import { DataServer } from '../../server/data-server.ts'
-import { carrierOver } from '../../server/outgoing.ts'
+import { carrierOver } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { runProgram } from './program-host.ts'
 import { portsWithoutDisk } from './solo-server.ts'

@@ -35,8 +35,8 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
     read: of('onRead', 'chain/read-request.ts', 'CRAQ §2.3'),
-    'map-request': of('onMessage', 'server/client-listener.ts'),
-    'status-request': of('onMessage', 'server/client-listener.ts'),
+    'map-request': of('onMessage', 'server/clients/native-listener.ts'),
+    'status-request': of('onMessage', 'server/clients/native-listener.ts'),
     'write-reply': of('complete', 'client/core/tries.ts'),
     'read-reply': of('complete', 'client/core/tries.ts'),
     failed: of('wait', 'client/core/tries.ts'),

@@ -1,6 +1,6 @@
 /** Makes the cluster for a run of the page. */
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { type HostOptions, ReplicaHost } from '../../../server/replica-host.ts'
+import { type HostOptions, ReplicaHost } from '../../../server/hosting/replica-host.ts'
 import { stepWithout } from '../../../sim/broken/broken-replica.ts'
 import type { BrokenReplica, BrokenRule } from '../../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../../sim/broken/rules.ts'

@@ -22,7 +22,7 @@ import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
 import { decodeItems } from '../../../server/backup/format.ts'
 import type { DataServer } from '../../../server/data-server.ts'
-import { openDataServer } from '../../../server/open-data-server.ts'
+import { openDataServer } from '../../../server/process/open-data-server.ts'
 import { runProgram } from '../../support/program-host.ts'
 
 const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))

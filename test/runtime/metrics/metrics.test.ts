@@ -8,10 +8,10 @@ import type { CoordinatorStatus } from '../../../coordinator/process/status.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
+import { kindOfRead, kindOfWrite, ListenerTimes } from '../../../server/clients/listener-times.ts'
 import type { DataServerStatus } from '../../../server/data-server.ts'
-import { kindOfRead, kindOfWrite, ListenerTimes } from '../../../server/listener-times.ts'
-import { serverMetrics } from '../../../server/metrics.ts'
-import { unreadyReason } from '../../../server/readiness.ts'
+import { serverMetrics } from '../../../server/status/metrics.ts'
+import { unreadyReason } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 
 const DOCS = join(import.meta.dirname, '..', '..', '..', 'docs')

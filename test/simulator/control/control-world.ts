@@ -1,7 +1,7 @@
 import { type ChainConfig, configFromJson } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
-import type { MembershipServer } from '../../../server/membership-ports.ts'
+import type { MembershipServer } from '../../../server/membership/membership-ports.ts'
 import type { SimSite } from '../../../sim/control/session-platform.ts'
 import { SimManager } from '../../../sim/control/sim-manager.ts'
 import { SimMembership } from '../../../sim/control/sim-membership.ts'

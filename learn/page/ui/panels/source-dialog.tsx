@@ -13,7 +13,7 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
     '../../../../client/core/{tries,map-refresh}.ts',
     '../../../../client/coordinator/session.ts',
     '../../../../coordinator/zookeeper/client-connection.ts',
-    '../../../../server/client-listener.ts',
+    '../../../../server/clients/native-listener.ts',
     '../../../../coordinator/process/member.ts',
   ],
   { query: '?raw', import: 'default', eager: true },

@@ -1,0 +1,145 @@
+/**
+ * Measures how long requests take at a listener, by operation and consistency. Reads are many and short, so
+ * no clock is read for a single one. A request gets the time at which its batch arrived, and all answers of a
+ * turn get the time of its end.
+ */
+import type { Consistency, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import type { ErrorCode } from '../../protocol/errors.ts'
+import { LatencyHistogram } from '../../runtime/latency.ts'
+
+/**
+ * Times are microseconds that start again after 18 minutes. So they fit into a small integer, which needs no
+ * object of its own.
+ */
+const MICROS_MASK = 0x3fffffff
+/** Number of answers that are counted together. */
+const ANSWERS_MAX = 4096
+
+const READS = ['get', 'scan', 'call'] as const satisfies readonly ReadCommand['type'][]
+const CONSISTENCIES = [
+  'strong',
+  'eventual',
+  'bounded-age',
+  'bounded-versions',
+] as const satisfies readonly Consistency['type'][]
+const WRITES = [
+  'put',
+  'delete',
+  'append',
+  'prepend',
+  'increment',
+  'get-and-set',
+  'expire',
+  'expire-in',
+  'transaction',
+  'call',
+  'open-session',
+] as const satisfies readonly WriteCommand['type'][]
+
+/** A number for each write operation, and for each pair of a read operation and its consistency. */
+export type RequestKind = number
+
+const WRITES_FROM = READS.length * CONSISTENCIES.length
+const KIND_OF_WRITE = Object.fromEntries(WRITES.map((type, i) => [type, WRITES_FROM + i])) as Readonly<
+  Record<WriteCommand['type'], RequestKind>
+>
+const KIND_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [type, i])) as Readonly<
+  Record<Consistency['type'], number>
+>
+
+export const kindOfRead = (command: ReadCommand, consistency: Consistency): RequestKind =>
+  READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
+
+export const isRead = (kind: RequestKind): boolean => kind >= 0 && kind < WRITES_FROM
+
+export const kindOfWrite = (command: WriteCommand): RequestKind => KIND_OF_WRITE[command.type]
+
+export interface RequestTimes {
+  readonly operation: string
+  /** The consistency of reads; empty for writes. */
+  readonly consistency: string
+  readonly times: LatencyHistogram
+}
+
+export class ListenerTimes {
+  readonly #byKind: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
+    WRITES_FROM + WRITES.length,
+  ).fill(null)
+  readonly #failures = new Map<ErrorCode, number>()
+  /** Kinds of the requests answered in this iteration. */
+  readonly #kinds = new Uint8Array(ANSWERS_MAX)
+  readonly #stamps = new Int32Array(ANSWERS_MAX)
+  #answered = 0
+  #stamp = 0
+  #nowMs = 0
+
+  /** Notes the time for all requests that begin from here on. */
+  arrived(nowMs: number): void {
+    this.#nowMs = nowMs
+    this.#stamp = (nowMs * 1000) & MICROS_MASK
+  }
+
+  /** The time to note for a request that begins. */
+  get stamp(): number {
+    return this.#stamp
+  }
+
+  /** @param stamp - the time that was noted when the request began. */
+  answered(kind: RequestKind, stamp: number): void {
+    if (this.#answered === ANSWERS_MAX) this.endIteration(this.#nowMs)
+    this.#kinds[this.#answered] = kind
+    this.#stamps[this.#answered] = stamp
+    this.#answered++
+  }
+
+  failed(code: ErrorCode): void {
+    this.#failures.set(code, (this.#failures.get(code) ?? 0) + 1)
+  }
+
+  /** Whether `endIteration` has anything to do. */
+  get hasAnswers(): boolean {
+    return this.#answered > 0
+  }
+
+  /** Counts the answers of this iteration, which leave now. */
+  endIteration(nowMs: number): void {
+    const now = (nowMs * 1000) & MICROS_MASK
+    const answered = this.#answered
+    for (let i = 0; i < answered; ) {
+      const from = i
+      const kind = this.#kinds[i] ?? 0
+      const stamp = this.#stamps[i] ?? 0
+      // Requests that came together were mostly answered together.
+      do i++
+      while (i < answered && this.#kinds[i] === kind && this.#stamps[i] === stamp)
+      this.#times(kind).add(((now - stamp) & MICROS_MASK) / 1000, i - from)
+    }
+    this.#answered = 0
+  }
+
+  #times(kind: RequestKind): LatencyHistogram {
+    let times = this.#byKind[kind]
+    if (times === undefined || times === null) {
+      times = new LatencyHistogram()
+      this.#byKind[kind] = times
+    }
+    return times
+  }
+
+  get failures(): ReadonlyMap<ErrorCode, number> {
+    return this.#failures
+  }
+
+  /** The kinds that have occurred. */
+  get byKind(): readonly RequestTimes[] {
+    return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
+  }
+}
+
+function nameOf(kind: RequestKind): Omit<RequestTimes, 'times'> {
+  if (kind >= WRITES_FROM) return { operation: WRITES[kind - WRITES_FROM] ?? '', consistency: '' }
+  return {
+    operation: READS[Math.floor(kind / CONSISTENCIES.length)] ?? '',
+    consistency: CONSISTENCIES[kind % CONSISTENCIES.length] ?? '',
+  }
+}

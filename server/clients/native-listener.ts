@@ -1,0 +1,295 @@
+/**
+ * The native listener. It gives the requests of clients to the replica of their chain, and sends exactly one
+ * reply for each.
+ */
+
+import type { Holder } from '../../chain/events.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { mayOver, ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
+import type { ClientMessage } from '../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type {
+  ChangesResult,
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../protocol/commands.ts'
+import { ERRORS } from '../../protocol/errors.ts'
+import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
+import { bytesOfCommand } from '../../protocol/message-bytes.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { HostedReplica } from '../hosting/replica-host.ts'
+import type { Outgoing } from '../network/outgoing.ts'
+import type { WorkQueue } from '../scheduler.ts'
+import { kindOfRead, kindOfWrite, ListenerTimes } from './listener-times.ts'
+import { MapHolders } from './map-holders.ts'
+import { PendingCalls, type WaitingUser } from './pending-calls.ts'
+import type { SlowHolders } from './slow-holders.ts'
+
+/** Longest client-supplied chain name that we repeat in an error. */
+const NAME_SHOWN = 64
+
+/** One user may have a quarter of the requests waiting that a replica accepts, so that others have room. */
+const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
+/** Requests of all clients that may wait, in the replicas and for the scheduler. */
+const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
+/**
+ * Bytes of a request that count as one more. As many large requests fill a user's share as small ones.
+ */
+const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
+const TOO_MUCH_WAITS: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'too many of your requests wait at this server; try again later',
+}
+
+const TOO_MUCH_UNREAD: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'too many replies are waiting for you; read them, then try again',
+}
+
+function waitingUser(principal: Principal, message: ClientMessage): WaitingUser {
+  const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
+  if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
+  // An answer may take long, above all to a watch, and meanwhile the user may have lost the grant.
+  return {
+    principal,
+    weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
+    refusal: () => refusalOf(principal, message),
+  }
+}
+
+/** Tells a procedure the rights of its sender. They decide about keys that its call does not declare. */
+const sentBy = <Command extends ReadCommand | WriteCommand>(
+  { grants }: Principal,
+  command: Command,
+): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
+
+/** The outcome of a write is always told, even if the user has lost the grant meanwhile. */
+const MAY_HEAR = () => null
+
+export class NativeListener {
+  readonly times = new ListenerTimes()
+  readonly mapHolders: MapHolders
+  readonly #pending = new PendingCalls()
+  /** Clients that have been sent the map in this iteration. */
+  readonly #redirected = new Set<string>()
+  readonly #view: ClusterView
+  readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
+  readonly #outgoing: Outgoing
+  readonly #status: () => unknown
+  readonly #queueOf: (client: string) => WorkQueue
+  readonly #beginDelegating: () => boolean
+  readonly #slowHolders: SlowHolders
+  #statusOfTurn: string | null = null
+
+  constructor(options: {
+    view: ClusterView
+    replicas: ReadonlyMap<ChainId, HostedReplica>
+    outgoing: Outgoing
+    status: () => unknown
+    queueOf: (client: string) => WorkQueue
+    /** Called before a client may answer reads by itself. @returns whether it may. */
+    beginDelegating: () => boolean
+    slowHolders: SlowHolders
+  }) {
+    this.mapHolders = new MapHolders(options.view, options.outgoing)
+    this.#view = options.view
+    this.#replicas = options.replicas
+    this.#outgoing = options.outgoing
+    this.#status = options.status
+    this.#queueOf = options.queueOf
+    this.#beginDelegating = options.beginDelegating
+    this.#slowHolders = options.slowHolders
+  }
+
+  get pendingCount(): number {
+    return this.#pending.count
+  }
+
+  /** @param principal - the sender. `refusalOf` has already allowed the message. */
+  onMessage(client: string, message: ClientMessage, principal: Principal): void {
+    if (message.type === 'returned') return this.#onReturned(client, message, principal)
+    // This client asks for more than it reads. Its connection is breaking, and the rest of its batch with it.
+    if (this.#outgoing.refuses(client)) return
+    const { call } = message
+    const user = principal.member ? null : waitingUser(principal, message)
+    const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
+    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
+    switch (message.type) {
+      case 'read': {
+        if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        if (hosted === null) return
+        const { options } = message
+        // A client that does not know of moves could miss keys in a scan of all chains.
+        const command =
+          message.command.type === 'scan'
+            ? { lastMove: 0, ...message.command }
+            : sentBy(principal, message.command)
+        const kind = kindOfRead(command, options.consistency)
+        const request = this.#pending.add(client, call, kind, this.times.stamp, user)
+        const event = { type: 'read', request, command, options } as const
+        const delegates = message.delegate === true && this.#mayDelegate(client, principal, command)
+        hosted.step(delegates ? { holder: { client, call }, ...event } : event)
+        return
+      }
+      case 'write': {
+        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        if (hosted === null) return
+        const [{ identity }, command] = [message, sentBy(principal, message.command)]
+        const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
+        hosted.step({ type: 'write', request, owner: ownerOf(principal), identity, command })
+        return
+      }
+      case 'changes': {
+        const hosted = this.#hostOf(client, call, message.chain, NO_KEYS)
+        if (hosted === null) return
+        const request = this.#pending.add(client, call, 0, 0, user)
+        hosted.step({ type: 'changes', request, command: { lastMove: 0, ...message.command } })
+        return
+      }
+      case 'map-request':
+        return this.mapHolders.answer(client, call)
+      case 'status-request':
+        return this.#outgoing.toClient(client, {
+          type: 'status-reply',
+          call,
+          json: this.#statusText(),
+        })
+    }
+  }
+
+  /**
+   * A write waits for the clients that answer reads of its key by themselves. So whoever may only read could
+   * keep writers waiting, and gets no delegation.
+   */
+  #mayDelegate(client: string, principal: Principal, command: ReadCommand): boolean {
+    if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
+    return (
+      (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#beginDelegating()
+    )
+  }
+
+  #onReturned(
+    client: string,
+    { call, chain, key }: ClientMessage & { type: 'returned' },
+    principal: Principal,
+  ): void {
+    if (!principal.member && this.#slowHolders.isOfOtherUser(ownerOf(principal), client)) return
+    this.#slowHolders.returned({ client, call, chain, key })
+    this.#replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
+  }
+
+  /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
+  recall({ client, call }: Holder, chain: ChainId, key: Key): void {
+    this.#slowHolders.recalled({ client, call, chain, key })
+    this.#outgoing.toClient(client, { type: 'recall', call, chain, key })
+  }
+
+  /** Returns the same text to all who ask in one iteration, however often they do. */
+  #statusText(): string {
+    this.#statusOfTurn ??= JSON.stringify(this.#status())
+    return this.#statusOfTurn
+  }
+
+  /**
+   * Refuses a client that began with another cluster: its address is old, or this server got that address.
+   */
+  refuseCluster(client: string, messages: readonly ClientMessage[], cluster: string): void {
+    const message = `it belongs to cluster "${this.#view.map.clusterId}", and the client began with "${cluster}"`
+    for (const { call } of messages)
+      if (!this.#outgoing.refuses(client))
+        this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })
+  }
+
+  /** Tells a user that he may not do what he asked for. */
+  forbid(client: string, call: number, message: string): void {
+    if (!this.#outgoing.refuses(client))
+      this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message })
+  }
+
+  #hostOf(client: string, call: number, chain: ChainId, keys: () => readonly Key[]): HostedReplica | null {
+    const hosted = this.#replicas.get(chain)
+    if (hosted === undefined) {
+      this.#fail(client, call, {
+        type: 'failure',
+        code: 'WRONG_CHAIN',
+        message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
+      })
+      return null
+    }
+    if (!this.#view.owns(chain, keys())) {
+      this.#fail(client, call, {
+        type: 'failure',
+        code: 'WRONG_CHAIN',
+        message: `not all keys belong to ${chain}`,
+      })
+      return null
+    }
+    return hosted
+  }
+
+  later(request: RequestId, piece: () => void): void {
+    const pending = this.#pending.get(request)
+    if (pending === null) return
+    this.#queueOf(pending.client).add(() => {
+      if (this.isWanted(request)) piece()
+    })
+  }
+
+  /** Whether anybody waits for this answer. */
+  isWanted(request: RequestId): boolean {
+    const pending = this.#pending.get(request)
+    return pending !== null && !this.#outgoing.refuses(pending.client)
+  }
+
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+    const pending = this.#pending.take(request)
+    if (pending === null) return // the client has gone
+    const { client, call } = pending
+    if (result.type === 'failure') return this.#fail(client, call, result)
+    const refusal = pending.user?.refusal() ?? null
+    if (refusal !== null) return this.forbid(client, call, refusal)
+    // Do not count the time of a watch, because it says nothing about this server.
+    if (result.type === 'changes')
+      return this.#outgoing.toClient(client, { type: 'changes-reply', call, result })
+    this.times.answered(pending.kind, pending.stamp)
+    if (result.type === 'values' || result.type === 'page') {
+      // Many reads that waited for the tail may be answered at once.
+      if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+      this.#outgoing.toClient(client, { type: 'read-reply', call, result })
+    } else this.#outgoing.toClient(client, { type: 'write-reply', call, result })
+  }
+
+  /** Sends an error. The first redirect that a client gets in a turn carries the map. */
+  #fail(client: string, call: number, failure: Failure): void {
+    // The client would come back here, or ask a chain that does not have the slots yet.
+    if (failure.code === 'WRONG_CHAIN' && this.#view.isBetweenMaps)
+      return this.#view.afterMove(() => this.#fail(client, call, failure))
+    this.times.failed(failure.code)
+    // A watch can go on across a move of slots once its client knows of it.
+    const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
+    const redirects = needsMap && !this.#redirected.has(client)
+    if (redirects) this.#redirected.add(client)
+    const map = redirects ? this.#view.map : null
+    this.#outgoing.toClient(client, { type: 'failed', call, failure, map })
+  }
+
+  endIteration(): void {
+    if (this.#redirected.size > 0) this.#redirected.clear()
+    this.#statusOfTurn = null
+  }
+
+  /** Forgets a client whose connection is gone. Its requests may still take effect. */
+  onClientDown(client: string): void {
+    this.#pending.forgetClient(client)
+    this.mapHolders.forget(client)
+    this.#outgoing.forgetClient(client)
+  }
+}
+
+const NO_KEYS = (): readonly Key[] => []

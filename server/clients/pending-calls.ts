@@ -1,0 +1,92 @@
+import type { Principal } from '../../protocol/access.ts'
+import { asRequestId, type RequestId } from '../../protocol/ids.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { RequestKind } from './listener-times.ts'
+
+/** A request that a replica will answer. */
+interface PendingCall {
+  readonly request: RequestId
+  readonly client: string
+  /** The number that the client gave the request. */
+  readonly call: number
+  /** The kind of the request, as `ListenerTimes` counts it. */
+  readonly kind: RequestKind
+  readonly stamp: number
+  readonly user: WaitingUser | null
+}
+
+/** A user who waits for an answer. */
+export interface WaitingUser {
+  readonly principal: Principal
+  /** How much of the user's share this request takes. */
+  readonly weight: number
+  /** Returns why the user may no longer be told the answer; null: he may. */
+  refusal(): string | null
+}
+
+const PLACES = 4096
+
+/**
+ * Requests that replicas work on. Nearly all end in the order in which they began, so most need only a place
+ * in a ring. A map would cost a tenth of a read's time.
+ */
+export class PendingCalls {
+  readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(PLACES).fill(null)
+  /** Requests whose place in the ring was still taken. */
+  readonly #others = new ShortLivedMap<RequestId, PendingCall>()
+  readonly #users = new ShortLivedMap<Principal, number>()
+  #requests = 0
+  #count = 0
+
+  get count(): number {
+    return this.#count
+  }
+
+  /** Returns how much a user has waiting in all of his connections. */
+  weightOf(principal: Principal): number {
+    return this.#users.get(principal) ?? 0
+  }
+
+  add(
+    client: string,
+    call: number,
+    kind: RequestKind = 0,
+    stamp = 0,
+    user: WaitingUser | null = null,
+  ): RequestId {
+    const request = asRequestId(++this.#requests)
+    const place = request % PLACES
+    this.#count++
+    if (user !== null) this.#users.set(user.principal, this.weightOf(user.principal) + user.weight)
+    if (this.#ring[place] === null) this.#ring[place] = { request, client, call, kind, stamp, user }
+    else this.#others.set(request, { request, client, call, kind, stamp, user })
+    return request
+  }
+
+  /** Returns null if the client has gone. */
+  get(request: RequestId): PendingCall | null {
+    const pending = this.#ring[request % PLACES] ?? null
+    return pending?.request === request ? pending : (this.#others.get(request) ?? null)
+  }
+
+  take(request: RequestId): PendingCall | null {
+    const pending = this.get(request)
+    if (pending === null) return null
+    this.#count--
+    if (pending.user !== null) this.#relieve(pending.user)
+    if (this.#ring[request % PLACES] === pending) this.#ring[request % PLACES] = null
+    else this.#others.delete(request)
+    return pending
+  }
+
+  #relieve({ principal, weight }: WaitingUser): void {
+    const left = this.weightOf(principal) - weight
+    if (left > 0) this.#users.set(principal, left)
+    else this.#users.delete(principal)
+  }
+
+  forgetClient(client: string): void {
+    for (const pending of [...this.#ring, ...this.#others.values()])
+      if (pending?.client === client) this.take(pending.request)
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * What a data server remembers of its cluster on its own disk: the options of the cluster, the newest
+ * configuration of each chain that it was a part of, and whether it has delegated reads to clients.
+ * `catenary coordinator recover` restores coordinators that have lost the tree from it, and a server starts
+ * with it while no coordinator answers.
+ */
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { asChainId, type ChainId } from '../../protocol/ids.ts'
+import { chainFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
+import { writeFileAtomically, writeJsonAtomically } from '../../runtime/storage/atomic-file.ts'
+import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
+
+const OPTIONS = 'cluster.json'
+const CONFIGURATIONS = 'configurations'
+const DELEGATED = 'delegated'
+
+export class ClusterMemory {
+  readonly #directory: string
+  readonly #chains = new Map<ChainId, ChainConfig>()
+  #options: ClusterOptions | null = null
+  /** Hears of every change of the options. */
+  onOptions: (options: ClusterOptions) => void = () => {}
+  /**
+   * Whether clients of this server may have answered reads by themselves, now or in an earlier incarnation.
+   */
+  delegated: boolean
+
+  /**
+   * @param directory - the data directory. A file that cannot be read counts as missing, because the
+   * coordinators or the other members know the same.
+   */
+  constructor(directory: string) {
+    this.#directory = directory
+    this.delegated = existsSync(join(directory, DELEGATED))
+    const options = join(directory, OPTIONS)
+    if (existsSync(options)) this.#options = clusterOptionsFromJson(readFileSync(options, 'utf8'))
+    const configurations = join(directory, CONFIGURATIONS)
+    for (const name of existsSync(configurations) ? readdirSync(configurations) : []) {
+      const chain = asChainId(name.replace(/\.json$/, ''))
+      const config = name.endsWith('.json') ? chainFromJson(chain, this.#read(name)) : null
+      if (config !== null) this.#chains.set(chain, config)
+    }
+  }
+
+  #read(name: string): string {
+    return readFileSync(join(this.#directory, CONFIGURATIONS, name), 'utf8')
+  }
+
+  get options(): ClusterOptions | null {
+    return this.#options
+  }
+
+  get configurations(): readonly ChainConfig[] {
+    return [...this.#chains.values()]
+  }
+
+  /** Keeps the options. They are durable on return. */
+  learnOptions(options: ClusterOptions): void {
+    const json = JSON.stringify(options)
+    if (json === JSON.stringify(this.#options)) return
+    writeFileAtomically(join(this.#directory, OPTIONS), `${json}\n`)
+    this.#options = options
+    this.onOptions(options)
+  }
+
+  /** Sets `delegated`, which is durable on return. */
+  learnDelegated(): void {
+    if (this.delegated) return
+    writeFileAtomically(join(this.#directory, DELEGATED), '')
+    this.delegated = true
+  }
+
+  /**
+   * Keeps the newest configuration of each chain. It is durable on return, so that it is on the disk before
+   * anybody hears that this server obeys it.
+   */
+  learn(config: ChainConfig): void {
+    const { chain, epoch } = config
+    if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
+    const directory = join(this.#directory, CONFIGURATIONS)
+    if (mkdirSync(directory, { recursive: true }) !== undefined) syncDirectory(this.#directory)
+    writeJsonAtomically(join(directory, `${chain}.json`), config)
+    this.#chains.set(chain, config)
+  }
+}

@@ -1,0 +1,486 @@
+/**
+ * A data server's part in the control plane: its session, lease, registration and reports, and what it learns
+ * about configurations and other servers (ARCHITECTURE §4, §5). Nothing on the data path waits for any of it.
+ */
+
+import type { Znode } from '../../client/coordinator/api.ts'
+import { CoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
+import {
+  chainFromJson,
+  chainPath,
+  clusterOptionsFromJson,
+  incarnationPath,
+  ownerFromJson,
+  PATHS,
+  reasonFromJson,
+  registrationFromJson,
+  serverPath,
+} from '../../runtime/cluster-znodes.ts'
+import type { ControlPorts } from '../../runtime/control-ports.ts'
+import { codeOf, type IncarnationState, isGone } from './incarnation.ts'
+import { Lease } from './lease.ts'
+import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
+import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
+import { Reports } from './reports.ts'
+import { changeSession } from './session-change.ts'
+
+const decoder = new TextDecoder()
+const DELEGATIONS_END_PAUSE_MS = 10
+
+export class Membership {
+  readonly #options: MembershipOptions
+  readonly #server: MembershipServer
+  readonly #ports: ControlPorts
+  readonly #logger: ControlPorts['logger']
+  readonly #ownTree: OwnTree
+  #incarnation: IncarnationState | null = null
+  #closed = false
+
+  constructor(options: MembershipOptions) {
+    this.#options = options
+    this.#server = options.server
+    this.#ports = options.ports
+    this.#logger = options.ports.logger
+    this.#ownTree = new OwnTree(options)
+  }
+
+  /** Begins the first incarnation. After the loss of a session, the next incarnation begins by itself. */
+  start(incarnation: Incarnation): void {
+    this.#inBackground(this.#findTree(() => incarnation))
+  }
+
+  /** Looks for the tree of our own cluster. Meanwhile the server goes on serving its chains. */
+  async #findTree(admit: () => Incarnation): Promise<void> {
+    const found = await this.#ownTree.find()
+    if (found === null) return
+    this.#options.memory?.learnOptions(found.options)
+    const incarnation = admit()
+    await this.#delegationsEnd()
+    if (this.#closed) return found.client.close()
+    this.#beginIncarnation(found, incarnation)
+  }
+
+  /**
+   * Waits until no client answers reads on behalf of the incarnation that is over. Once the manager hears of
+   * the next incarnation, or sees the session closed, it drops the old one at once, and writes go on without
+   * it.
+   */
+  async #delegationsEnd(): Promise<void> {
+    while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
+  }
+
+  /** @param old - the same incarnation on the session that this one replaces. */
+  #beginIncarnation(found: FoundTree, number: Incarnation, old?: IncarnationState): IncarnationState {
+    const { client, openedAtMs, askedMs, clusterVersion } = found
+    const incarnation: IncarnationState = {
+      client,
+      number,
+      askedMs,
+      previous: old?.client ?? null,
+      change: null,
+      clusterVersion,
+      registered: false,
+      renewals: null,
+      lease: new Lease({ openedAtMs, touchLagMs: this.#options.touchLagMs }),
+      complained: false,
+      refusal: null,
+      watched: new Set(),
+      reports: new Reports({
+        client,
+        server: this.#server.id,
+        ports: this.#ports,
+        isCurrent: () => this.#isCurrent(incarnation) && incarnation.previous === null,
+        onError: (error) => isGone(error) || this.#onRefused(incarnation, error),
+      }),
+    }
+    old?.renewals?.cancel()
+    old?.reports.passTo(incarnation.reports)
+    this.#incarnation = incarnation
+    client.onState((state) => {
+      if (this.#incarnation !== incarnation) return
+      this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
+      if (state === 'connected') this.#onConnected(incarnation)
+      if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
+    })
+    if (client.state === 'connected') this.#onConnected(incarnation)
+    if (client.state === 'expired') this.#onExpired(incarnation, 'the session expired')
+    return incarnation
+  }
+
+  #onConnected(incarnation: IncarnationState): void {
+    if (incarnation.previous !== null) return
+    this.#watch(incarnation)
+    this.#inBackground(incarnation.registered ? this.#renew(incarnation) : this.#register(incarnation))
+    // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
+    incarnation.reports.repeatAll()
+    incarnation.renewals ??= this.#ports.timers.every(this.#renewEveryMs(incarnation), () =>
+      this.#inBackground(this.#renew(incarnation)),
+    )
+  }
+
+  /**
+   * Moves to a new session if the wanted timeout has changed. It compares that with the timeout that the
+   * session has asked for, because the coordinators may have granted another one.
+   */
+  #followTimeout(incarnation: IncarnationState): void {
+    if (
+      !incarnation.registered ||
+      incarnation.change !== null ||
+      incarnation.askedMs === this.#ownTree.wantedMs
+    )
+      return
+    const change = changeSession(incarnation, {
+      server: this.#server,
+      ownTree: this.#ownTree,
+      timers: this.#ports.timers,
+      isCurrent: (one) => this.#isCurrent(one),
+      registration: (next) => this.#registration(next),
+      continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),
+      onMoved: (next) => {
+        this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
+        // This write comes first, so that the watches show nothing older than those of the old session did.
+        this.#inBackground(this.#renew(next))
+        this.#onConnected(next)
+      },
+      giveUp: (next, why) => this.#giveUp(next, why),
+      onRefused: (next, error) => this.#onRefused(next, error),
+    })
+    this.#inBackground(change)
+  }
+
+  /** Ends an incarnation whose session still lives. The lease ends first. */
+  #giveUp(incarnation: IncarnationState, why: string): void {
+    this.#onExpired(incarnation, why)
+    this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
+  }
+
+  /** Runs work that nobody waits for. It handles the errors that it expects; any other one is a bug. */
+  #inBackground(work: Promise<void>): void {
+    work.catch(this.#ports.onBug)
+  }
+
+  /** Uses the timeout that was granted, which may be shorter than the one that was asked for. */
+  #renewEveryMs({ client }: IncarnationState): number {
+    // Renew more often if a renewal counts only after a later one has been heard.
+    return Math.max(50, Math.floor(client.session.timeoutMs / (this.#options.touchLagMs > 0 ? 6 : 3)))
+  }
+
+  /**
+   * Lets strong reads go through the chain, because another head may already serve. The server leaves its
+   * chains only when it has found its own cluster again: coordinators of another cluster do not know our
+   * session either, and also say that it has expired.
+   */
+  #onExpired(incarnation: IncarnationState, why: string): void {
+    this.#server.dropLease()
+    this.#endIncarnation(incarnation)
+    if (incarnation.previous !== null) this.#inBackground(incarnation.previous.close())
+    if (this.#closed || this.#server.storageError !== null) return
+    this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
+    this.#inBackground(
+      this.#findTree(() => {
+        this.#server.loseSession()
+        const next = this.#options.nextIncarnation()
+        this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
+        this.#server.beginIncarnation(next)
+        return next
+      }),
+    )
+  }
+
+  #endIncarnation(incarnation: IncarnationState): void {
+    incarnation.renewals?.cancel()
+    incarnation.renewals = null
+    if (this.#incarnation === incarnation) this.#incarnation = null
+  }
+
+  get #path(): string {
+    return serverPath(this.#server.id)
+  }
+
+  /**
+   * The znode of an incarnation, which ends with it. Only the incarnation that has one may write the
+   * registration.
+   */
+  #incarnationPath(incarnation: Incarnation): string {
+    return incarnationPath(this.#server.id, incarnation)
+  }
+
+  #registration(incarnation: IncarnationState): string {
+    const registration: ServerRegistration = {
+      ...this.#options.registration,
+      clusterId: this.#options.clusterId,
+      incarnation: incarnation.number,
+      holds: this.#server.holds,
+      ...(this.#server.seen !== undefined && { seen: this.#server.seen }),
+      sessionTimeoutMs: incarnation.client.session.timeoutMs,
+      ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
+      draining: false,
+      ...(this.#server.isFull && { full: true }),
+      movesSlots: true,
+    }
+    return JSON.stringify(registration)
+  }
+
+  async #register(incarnation: IncarnationState): Promise<void> {
+    for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.registered; tries++) {
+      const sentAt = this.#server.clock.nowMs()
+      try {
+        await incarnation.client.multi([
+          { type: 'check', path: PATHS.cluster, version: incarnation.clusterVersion },
+          { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
+          { type: 'create', path: this.#path, data: this.#registration(incarnation), ephemeral: true },
+        ])
+        incarnation.registered = true
+        this.#renewed(incarnation, sentAt)
+        this.#logger.info({ incarnation: incarnation.number }, 'registered')
+      } catch (error) {
+        if (isGone(error)) return // the next connection, or the next incarnation, tries again
+        if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
+        // After a bad version, the tree has changed since we looked, and the watch on it tells whose it is
+        // now.
+        else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION')
+          this.#onRefused(incarnation, error)
+        await this.#pause(Math.min(100 * (tries + 1), 1000))
+      }
+    }
+  }
+
+  /**
+   * Frees a name that is taken. If an earlier incarnation of this very directory has it, that incarnation is
+   * over, because this process holds the directory's lock. So there is no need to wait for its session to
+   * expire. The server of another directory may well be alive.
+   *
+   * The znode of the earlier incarnation is deleted with its registration, and every write to a registration
+   * checks that znode. Otherwise:
+   * 1. n1 sends a renewal to a member whose way to the leader is slow, and is killed.
+   * 2. Its next incarnation takes the name over another member, joins, and serves.
+   * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1,
+   *    whose lease lives.
+   */
+  async #makeRoom(incarnation: IncarnationState): Promise<void> {
+    try {
+      const { data, stat } = await incarnation.client.getData(this.#path)
+      if (!this.#isCurrent(incarnation)) return // the name may belong to our next session by now
+      const earlier = registrationFromJson(decoder.decode(data))
+      if (
+        stat.ephemeralOwner === incarnation.client.session.sessionId &&
+        earlier?.incarnation === incarnation.number
+      ) {
+        incarnation.registered = true // the reply to our own create was lost
+        return
+      }
+      if (earlier === null) {
+        this.#logger.error(
+          { znode: this.#path },
+          `${this.#path} is no registration: delete it, so that this server can register`,
+        )
+        return
+      }
+      if (earlier.dataId !== this.#options.registration.dataId) {
+        this.#logger.error(
+          { id: this.#server.id, other: earlier },
+          'another data directory serves under this id: give this server another --id, or stop that one',
+        )
+        return
+      }
+      await incarnation.client.multi([
+        { type: 'delete', path: this.#incarnationPath(earlier.incarnation) },
+        { type: 'delete', path: this.#path, version: stat.version },
+      ])
+    } catch (error) {
+      if (!this.#isCurrent(incarnation)) return
+      if (codeOf(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
+      else if (!isGone(error) && codeOf(error) !== 'BAD_VERSION') this.#onRefused(incarnation, error)
+    }
+  }
+
+  /** Deletes the znode of an incarnation whose registration an operator has deleted. */
+  async #forgetIncarnationWithoutName(incarnation: IncarnationState): Promise<void> {
+    try {
+      await incarnation.client.delete(this.#incarnationPath(incarnation.number))
+    } catch (error) {
+      if (!isGone(error) && codeOf(error) !== 'NO_NODE') this.#onRefused(incarnation, error)
+    }
+  }
+
+  /** Renews the lease by a committed write, because a ping would prove nothing (ARCHITECTURE §5). */
+  async #renew(incarnation: IncarnationState): Promise<void> {
+    if (!incarnation.registered || !this.#isCurrent(incarnation)) return
+    const sentAt = this.#server.clock.nowMs()
+    try {
+      const [, written] = await incarnation.client.multi([
+        { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
+        { type: 'setData', path: this.#path, data: this.#registration(incarnation) },
+      ])
+      // Coordinators that were restored from an old copy may have given it back to the previous session.
+      if (
+        written &&
+        'stat' in written &&
+        written.stat.ephemeralOwner !== incarnation.client.session.sessionId
+      )
+        return
+      this.#renewed(incarnation, sentAt)
+      incarnation.reports.repeatUnconfirmed()
+    } catch (error) {
+      if (isGone(error)) return
+      if (codeOf(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      incarnation.registered = false // an operator removed it
+      await this.#register(incarnation)
+    }
+  }
+
+  #renewed(incarnation: IncarnationState, sentAtMs: number): void {
+    if (!this.#isCurrent(incarnation) || this.#server.storageError !== null) return
+    if (incarnation.change === 'without lease') return
+    this.#followTimeout(incarnation)
+    const { timeoutMs: grantedMs, lastZxid } = incarnation.client.session
+    const untilMs = incarnation.lease.renewed({ sentAtMs, grantedMs, lastZxid })
+    if (untilMs !== null) return this.#server.renewLease(untilMs)
+    if (!incarnation.complained)
+      this.#logger.error(
+        'this ensemble is Apache ZooKeeper, and this server was not told its tick: it takes no lease, so its strong reads travel the chain. Start it with --coordinator-tick <tickTime>',
+      )
+    incarnation.complained = true
+  }
+
+  /**
+   * Logs a refusal once, and goes on trying: no answer of the coordinators may end a server that holds data.
+   * The manager may have closed the tree, the secret may be another cluster's, or somebody may have set a
+   * quota. Without a lease, this server answers strong reads by barriers only.
+   */
+  #onRefused(incarnation: IncarnationState, error: unknown): void {
+    if (!(error instanceof CoordinatorError)) throw error
+    if (incarnation.refusal === error.code) return
+    incarnation.refusal = error.code
+    this.#logger.error(
+      error.code === 'NO_AUTH' ? SHUT_OUT : `the coordinators refuse this server: ${error.message}`,
+    )
+  }
+
+  #isCurrent(incarnation: IncarnationState): boolean {
+    return this.#incarnation === incarnation && !this.#closed
+  }
+
+  #watch(incarnation: IncarnationState): void {
+    if (incarnation.watched.has('/')) return
+    incarnation.watched.add('/')
+    incarnation.client.watchData(PATHS.cluster, (znode) => {
+      if (this.#isCurrent(incarnation)) this.#onCluster(incarnation, znode)
+    })
+    this.#options.onSession?.(incarnation.client)
+    incarnation.client.watchChildren(PATHS.servers, (servers) => {
+      for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
+      // Before the manager drops a server, the others must give a sign of life. This is ours.
+      this.#inBackground(this.#renew(incarnation))
+    })
+    incarnation.client.watchChildren(PATHS.chains, (chains) => {
+      for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
+    })
+  }
+
+  /** Notices a tree that was written anew. If the znode is gone, the rest of the tree is still ours. */
+  #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
+    if (znode === null) return this.#complain(PATHS.cluster, 'is gone')
+    incarnation.clusterVersion = znode.stat.version
+    const options = clusterOptionsFromJson(decoder.decode(znode.data))
+    const owner = options?.clusterId ?? null
+    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(incarnation, options)
+    if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
+    this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
+  }
+
+  /** Keeps the options of the cluster, which an operator may have changed. */
+  #learnOptions(incarnation: IncarnationState, options: ClusterOptions): void {
+    const { memory } = this.#options
+    if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
+    try {
+      memory?.learnOptions(options)
+      this.#followTimeout(incarnation)
+    } catch (error) {
+      this.#server.failStorage(error as Error)
+    }
+  }
+
+  /**
+   * Looks up an unknown server that speaks to this one. Usually the news of it is on its way. But
+   * coordinators that were restored from an old copy do not tell a session about changes whose zxid it saw
+   * before.
+   */
+  meet(server: ServerId): void {
+    if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
+  }
+
+  /** Reads a registration when it appears. Do not watch its data, because every renewal rewrites it. */
+  async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
+    const path = serverPath(id)
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
+    let registration: ServerRegistration | null | 'unread' = 'unread'
+    while (registration === 'unread' && this.#isCurrent(incarnation)) {
+      try {
+        registration = registrationFromJson(decoder.decode((await incarnation.client.getData(path)).data))
+      } catch (error) {
+        // Try again: nobody would tell of this server once more, and its neighbour could never answer it.
+        if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_MOVED') break
+      }
+    }
+    incarnation.watched.delete(path)
+    if (registration === 'unread' || !this.#isCurrent(incarnation)) return
+    // A registration under a wrong name would send everybody to the wrong place.
+    if (registration?.server !== id) this.#complain(path, 'is no registration of that server')
+    else this.#server.learnServer(registration)
+  }
+
+  #watchChain(incarnation: IncarnationState, chain: ChainId): void {
+    const path = chainPath(chain)
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
+    incarnation.client.watchData(path, (znode) => {
+      if (znode === null || !this.#isCurrent(incarnation)) return
+      const json = decoder.decode(znode.data)
+      const config = chainFromJson(chain, json)
+      if (config === null) return this.#complain(path, 'holds no configuration of that chain')
+      if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
+        return this.#complain(path, 'holds a configuration of another cluster')
+      this.#inBackground(
+        this.#server
+          .learnConfig(config, reasonFromJson(json))
+          .catch((error: Error) => this.#server.failStorage(error)),
+      )
+    })
+  }
+
+  /** Logs a broken znode, which anybody may have written. The earlier content stays in force. */
+  #complain(path: string, problem: string): void {
+    this.#logger.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
+  }
+
+  /** Tells the manager where a replica stands. The newest report replaces the earlier ones. */
+  report(chain: ChainId, report: ReplicaReport): void {
+    if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#ports.timers.after(ms, resolve)
+    })
+  }
+
+  /** Closes the session, so that nobody waits for its end. The server must have stopped serving. */
+  async stop(): Promise<void> {
+    this.#closed = true
+    await this.#ownTree.stop()
+    const incarnation = this.#incarnation
+    if (incarnation === null) return
+    this.#endIncarnation(incarnation)
+    await this.#delegationsEnd()
+    await Promise.all([incarnation.client.close(), incarnation.previous?.close()])
+  }
+
+  /** Ends the session after the disk has failed, which tells the manager. */
+  async abandon(): Promise<void> {
+    await this.stop()
+  }
+}

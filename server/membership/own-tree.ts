@@ -1,0 +1,140 @@
+/**
+ * Finds the coordinators of a server's own cluster. Their address may now belong to another cluster, or they
+ * may have lost their disks and begun a new one. So the server reads whose tree it is before it reads or
+ * writes anything else there.
+ */
+import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import type { MembershipOptions } from './membership-ports.ts'
+
+export const SHUT_OUT =
+  'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'
+
+/** Length of a server's session until it knows the options of its cluster. */
+export const SESSION_MS = 2000
+
+/** The longest pause before the next try. */
+const PAUSE_MS_MAX = 1000
+
+/** A session with the coordinators of our own cluster. */
+export interface FoundTree {
+  readonly client: CoordinatorClient
+  /** A time before the session was asked for. */
+  readonly openedAtMs: number
+  /** The timeout that the session has asked for. The coordinators may have granted another one. */
+  readonly askedMs: number
+  /** Version of `/catenary/cluster` when this session read it. */
+  readonly clusterVersion: number
+  readonly options: ClusterOptions
+}
+
+const optionsOf = ({ data }: Pick<Znode, 'data'>) => clusterOptionsFromJson(new TextDecoder().decode(data))
+
+/** Returns the cluster that `/catenary/cluster` names; null if it names none. */
+export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(znode)?.clusterId ?? null
+
+export class OwnTree {
+  readonly #options: MembershipOptions
+  /**
+   * Sessions that are being tried. A change of sessions may still look for one when its incarnation has
+   * ended.
+   */
+  readonly #clients = new Set<CoordinatorClient>()
+  #stopped = false
+  #complaint = ''
+
+  constructor(options: MembershipOptions) {
+    this.#options = options
+  }
+
+  /** The timeout that a session would ask for now. */
+  get wantedMs(): number {
+    const { sessionTimeoutMs, memory } = this.#options
+    return sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
+  }
+
+  /** Tries until it succeeds. @returns null once `stop` was called. */
+  async find(): Promise<FoundTree | null> {
+    const { server, coordinators, clusterId, ports } = this.#options
+    for (let tries = 1; !this.#stopped; tries++) {
+      const openedAtMs = server.clock.nowMs()
+      const askedMs = this.wantedMs
+      // Each try has a session of its own, which begins at another address.
+      const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
+      this.#clients.add(client)
+      const znode = await this.#readCluster(client)
+      if (this.#stopped) return null
+      this.#clients.delete(client)
+      const options = znode === null ? null : optionsOf(znode)
+      if (znode !== null && options?.clusterId === clusterId && this.#isNewest(options)) {
+        this.#complaint = ''
+        server.meetCluster(null)
+        return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version, options }
+      }
+      if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
+      await client.close()
+      await this.#pause(Math.min(100 * tries, PAUSE_MS_MAX))
+    }
+    return null
+  }
+
+  /** Waits while no coordinator can be reached. @returns null if there is nothing to read. */
+  async #readCluster(client: CoordinatorClient): Promise<Znode | null> {
+    for (;;) {
+      try {
+        const znode = await client.getData(PATHS.cluster)
+        if (ownerOf(znode) === null)
+          this.#complain(`${PATHS.cluster} holds no cluster options: waiting until somebody corrects it`)
+        return znode
+      } catch (error) {
+        if (!isCoordinatorError(error)) throw error
+        if (error.code === 'NO_AUTH') this.#complain(SHUT_OUT)
+        if (error.code === 'NO_NODE')
+          this.#complain('the coordinators know of no cluster: waiting until they do')
+        if (error.code !== 'CONNECTION_LOSS') return null
+      }
+    }
+  }
+
+  /**
+   * Whether the tree is not an old one. An operator may have recovered the coordinators without some that
+   * come back later.
+   */
+  #isNewest({ generation = 0 }: ClusterOptions): boolean {
+    const { memory, coordinators } = this.#options
+    if (generation >= (memory?.options?.generation ?? 0)) return true
+    this.#complain(
+      `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and throw its data directory away`,
+    )
+    return false
+  }
+
+  #onOtherCluster(other: string): void {
+    const { clusterId, server, coordinators } = this.#options
+    server.meetCluster(other)
+    this.#complain(
+      `the coordinators at ${coordinators.join(', ')} serve cluster "${other}", and this server holds data of cluster "${clusterId}". ` +
+        'It keeps its data and takes no part there. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +
+        '`catenary coordinator recover --from-servers` gives them this cluster back',
+    )
+  }
+
+  /** Logs a problem once, not at each try. */
+  #complain(problem: string): void {
+    if (problem !== this.#complaint) this.#options.ports.logger.error(problem)
+    this.#complaint = problem
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#options.ports.timers.after(ms, resolve)
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    await Promise.all([...this.#clients].map((client) => client.close()))
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Writes the reports of one incarnation of a server, each into an ephemeral znode of its chain (ARCHITECTURE
+ * §4).
+ */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import { reportPath } from '../../runtime/cluster-znodes.ts'
+import type { ControlPorts } from '../../runtime/control-ports.ts'
+
+interface ReportsOptions {
+  readonly client: CoordinatorClient
+  readonly server: ServerId
+  readonly ports: Pick<ControlPorts, 'timers' | 'onBug'>
+  /** Whether this incarnation goes on. */
+  readonly isCurrent: () => boolean
+  /** Hears why a report was not written. `repeatUnconfirmed` tries it again. */
+  readonly onError: (error: unknown) => void
+}
+
+interface ChainReport {
+  newest: ReplicaReport
+  isConfirmed: boolean
+  isWriting: boolean
+  /** The data version of our znode, as it was written last. Null: the znode has to be looked up. */
+  dataVersion: number | null
+}
+
+const PARENT_PAUSE_MS = 100
+
+export class Reports {
+  readonly #options: ReportsOptions
+  readonly #chains = new Map<ChainId, ChainReport>()
+
+  constructor(options: ReportsOptions) {
+    this.#options = options
+  }
+
+  /** Writes a report, in the place of all earlier ones of its chain. */
+  send(chain: ChainId, report: ReplicaReport): void {
+    const known = this.#chains.get(chain) ?? { isWriting: false, dataVersion: null }
+    const own = Object.assign(known, { newest: report, isConfirmed: false })
+    this.#chains.set(chain, own)
+    if (!own.isWriting) this.#writeNewest(chain, own).catch(this.#options.ports.onBug)
+  }
+
+  repeatUnconfirmed(): void {
+    for (const [chain, { newest, isConfirmed }] of this.#chains) if (!isConfirmed) this.send(chain, newest)
+  }
+
+  repeatAll(): void {
+    for (const [chain, { newest }] of this.#chains) this.send(chain, newest)
+  }
+
+  /** Lets another session of the same incarnation go on with these reports. */
+  passTo(next: Reports): void {
+    for (const [chain, { newest }] of this.#chains) next.send(chain, newest)
+  }
+
+  async #writeNewest(chain: ChainId, own: ChainReport): Promise<void> {
+    const { server, isCurrent, onError } = this.#options
+    own.isWriting = true
+    try {
+      while (!own.isConfirmed && isCurrent()) {
+        const { newest, dataVersion } = own
+        own.dataVersion = null
+        own.dataVersion = await this.#tryWrite(reportPath(chain, server), JSON.stringify(newest), dataVersion)
+        own.isConfirmed = own.dataVersion !== null && own.newest === newest
+      }
+    } catch (error) {
+      onError(error)
+    } finally {
+      own.isWriting = false
+    }
+  }
+
+  /**
+   * Writes without looking first if the version is known, because a move of slots waits for this round trip.
+   *
+   * @returns the new version of our znode; null if the caller has to try again.
+   */
+  async #tryWrite(path: string, json: string, dataVersion: number | null): Promise<number | null> {
+    const { client, ports, isCurrent } = this.#options
+    try {
+      if (dataVersion !== null) {
+        const { ephemeralOwner, version } = await client.setData(path, json, dataVersion)
+        return ephemeralOwner === client.session.sessionId ? version : null
+      }
+      const stat = await client.exists(path)
+      if (!isCurrent()) return null
+      if (stat === null) return await client.create(path, json, { ephemeral: true }).then(() => 0)
+      if (stat.ephemeralOwner === client.session.sessionId)
+        return await this.#tryWrite(path, json, stat.version)
+      await client.delete(path, stat.version) // it was made by an earlier session
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
+      // The manager creates the parent.
+      if (error.code === 'NO_NODE')
+        await new Promise<void>((done) => ports.timers.after(PARENT_PAUSE_MS, done))
+    }
+    return null
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * Takes in the messages of other servers and clients: decodes them, checks who may send them, and finds the
+ * replica or listener.
+ */
+import { ANYBODY, type Principal, refusalOf } from '../../protocol/access.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ClientMessage } from '../../protocol/client-messages.ts'
+import { type Batch, decodeRequests, type RequestBatch } from '../../protocol/codec/batch.ts'
+import { CodecError, FieldReader, UnreadableError } from '../../protocol/codec/fields.ts'
+import { FAMILY, familyIn } from '../../protocol/codec/payloads.ts'
+import { FrameError } from '../../protocol/frame.ts'
+import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import { HeldBytes } from '../../transport/held-bytes.ts'
+import { ClientInput, type InputServer, type Payload } from '../client-input.ts'
+import type { NativeListener } from '../clients/native-listener.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { HostedReplica } from '../hosting/replica-host.ts'
+import type { Iteration } from '../iteration.ts'
+import { LISTENERS, type ListenerTalk } from '../listener-talk.ts'
+import type { Scheduler, WorkQueue } from '../scheduler.ts'
+import type { Outgoing } from './outgoing.ts'
+
+/** A stranger may send a cluster id of any length. This much of it is repeated in errors. */
+const NAME_SHOWN = 64
+/** Waiting requests of all native clients together. Above it, the client with the most is cut off. */
+const WAITING_BYTES_MAX = 256 * 1024 * 1024
+
+interface IncomingOptions {
+  readonly clusterId: string
+  readonly view: ClusterView
+  readonly replicas: HostedReplicas
+  readonly clients: NativeListener
+  readonly listeners: ListenerTalk
+  readonly iteration: Iteration
+  readonly scheduler: Scheduler
+  readonly outgoing: Outgoing
+  readonly logger: Logger
+  /** Hears of a server that speaks to this one although the coordinators have not announced it. */
+  readonly onStranger: (server: ServerId) => void
+}
+
+export class Incoming {
+  readonly #options: IncomingOptions
+  readonly #inputs = new Map<string, ClientInput>()
+  readonly #forInputs: InputServer
+
+  constructor(options: IncomingOptions) {
+    this.#options = options
+    this.#forInputs = {
+      scheduler: options.scheduler,
+      outgoing: options.outgoing,
+      held: new HeldBytes(WAITING_BYTES_MAX),
+      open: (client, payload, principal) => this.#requestsIn(client, payload, principal),
+      handle: (client, message, principal) => this.#onRequest(client, message, principal),
+    }
+  }
+
+  /**
+   * Takes a payload that the transport has received. That of a server is handled at once. That of a client is
+   * not even decoded before the scheduler allows it.
+   *
+   * @throws {FrameError} the payload of a server is malformed: the transport closes the connection that
+   * brought it, and reports it once.
+   */
+  readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
+    if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)
+    try {
+      this.onBatch(from, batchOf(payload), principal)
+    } catch (error) {
+      if (!(error instanceof UnreadableError)) throw error
+      this.#onUnreadable(asServerId(from), error)
+      throw new FrameError(error.message)
+    }
+  }
+
+  /**
+   * Takes the messages of one payload.
+   *
+   * @param principal - who has proved to be the sender. A member of the cluster may say everything.
+   * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
+   */
+  onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
+    if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
+    if (batch.type === 'server') return
+    const { view, replicas, iteration, onStranger } = this.#options
+    this.#checkServer(batch, principal)
+    replicas.tellTime()
+    iteration.schedule()
+    const server = asServerId(from)
+    // We have no address yet for a server that the coordinators have not announced, so it could not be
+    // answered. Its configurations must not reach a replica either.
+    if (!view.knows(server)) return onStranger(server)
+    for (const { chain, message } of batch.items) this.#onChainMessage(server, chain, message)
+  }
+
+  /** Returns the queue of a native client's work. */
+  queueOf(client: string): WorkQueue {
+    return this.#inputOf(client).queue
+  }
+
+  /** Forgets the waiting requests of a client whose link broke. */
+  onDown(client: string): void {
+    this.#inputs.get(client)?.clear()
+    this.#inputs.delete(client)
+  }
+
+  /** Forgets the waiting requests of all clients. */
+  close(): void {
+    for (const client of [...this.#inputs.keys()]) this.onDown(client)
+  }
+
+  #inputOf(client: string): ClientInput {
+    let input = this.#inputs.get(client)
+    if (input === undefined) {
+      input = new ClientInput(client, this.#forInputs)
+      this.#inputs.set(client, input)
+    }
+    return input
+  }
+
+  /**
+   * Returns the name of the cluster that a batch is for, if that is another one. Then an address has changed
+   * hands: the sender wants the server that was here before, or has the addresses of another cluster.
+   */
+  #otherClusterOf({ cluster }: RequestBatch): string | null {
+    return cluster === undefined || cluster === this.#options.clusterId ? null : cluster.slice(0, NAME_SHOWN)
+  }
+
+  /** @throws {FrameError} the sender is no server of this cluster. */
+  #checkServer(batch: RequestBatch, principal: Principal): void {
+    const other = this.#otherClusterOf(batch)
+    if (other !== null)
+      throw new FrameError(
+        `it speaks to cluster "${other}"; this server belongs to "${this.#options.clusterId}"`,
+      )
+    if (!principal.member) throw noMember(principal)
+  }
+
+  #requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
+    // Messages of servers have wider bounds, so those of a user are refused unread.
+    if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
+    const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
+    if (batch.type === 'chain') this.#checkServer(batch, principal)
+    if (batch.type !== 'client') return []
+    const other = this.#otherClusterOf(batch)
+    if (other === null) return batch.messages
+    this.#options.clients.refuseCluster(client, batch.messages, other)
+    return []
+  }
+
+  #onRequest(client: string, message: ClientMessage, principal: Principal): void {
+    const { clients } = this.#options
+    const refusal = principal.member ? null : refusalOf(principal, message)
+    if (refusal === null) clients.onMessage(client, message, principal)
+    else clients.forbid(client, message.call, refusal)
+  }
+
+  #onChainMessage(from: ServerId, chain: ChainId, message: ChainMessage): void {
+    const { replicas, listeners } = this.#options
+    if (chain === LISTENERS) return listeners.hear(message)
+    replicas.get(chain)?.step({ type: 'message', from, message })
+  }
+
+  /** A neighbour has sent what this server cannot read. The transport closes its connection next. */
+  #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
+    const { replicas, view } = this.#options
+    const hosted = replicas.get(chain)
+    if (hosted === undefined || !view.knows(server)) return
+    replicas.step(hosted, { type: 'peer-down', server, unread: { seq, reason: message } })
+    noteUnread(hosted, this.#options.logger)
+  }
+}
+
+const noMember = ({ name }: Principal): FrameError =>
+  new FrameError(`user "${name}" speaks as only servers of the cluster may`)
+
+/** Whether a payload has messages between servers, as its first bytes say. */
+function isOfServer(payload: Uint8Array): boolean {
+  // This runs for every payload, so the usual beginning is read without making a reader: the id of the
+  // cluster, behind one byte with its length.
+  const length = payload[1] ?? 0
+  if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
+  if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain
+  try {
+    return familyIn(new FieldReader(payload)) === FAMILY.chain
+  } catch (error) {
+    if (error instanceof CodecError) return false
+    throw error
+  }
+}
+
+function clientsBatchOf(payload: Uint8Array): RequestBatch {
+  try {
+    return decodeRequests(payload)
+  } catch (error) {
+    throw error instanceof CodecError ? new FrameError(error.message) : error
+  }
+}
+
+function batchOf(payload: Uint8Array): RequestBatch {
+  try {
+    return decodeRequests(payload)
+  } catch (error) {
+    const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
+    throw isOther ? error : new FrameError(error.message)
+  }
+}
+
+/**
+ * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
+ */
+export function noteUnread({ chain, status: { unread } }: HostedReplica, logger: Logger): void {
+  if (unread === null) return
+  logger.error(
+    { event: 'unreadable', chain, seq: unread.seq },
+    `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
+  )
+}

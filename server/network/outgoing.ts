@@ -1,0 +1,189 @@
+/**
+ * Gathers the messages of a turn by receiver, encodes them and sends them. Each receiver gets one payload, or
+ * several where one would get too long.
+ */
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ServerMessage } from '../../protocol/client-messages.ts'
+import { type ChainItem, encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
+import { encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
+import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
+import type { Carrier, Traffic } from '../ports.ts'
+
+/**
+ * A payload is closed at about this size. With one more value of the largest size, it is still far below what
+ * the transport refuses.
+ */
+const PAYLOAD_BYTES = 4 * 1024 * 1024
+
+/**
+ * A client that has this much to read gets no further data. Even with the largest answer on top, its
+ * connection stays below the bound at which it is closed and the client would ask for everything again.
+ */
+const UNREAD_BYTES_MAX = 24 * 1024 * 1024
+
+/** The counts that a carrier keeps. */
+export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
+
+interface Batch<Name, Item> {
+  readonly to: Name
+  items: Item[]
+  bytes: number
+}
+
+/**
+ * Stands in until the server listens: it has no links yet, so what it would send is lost, as on a broken
+ * link.
+ */
+const NO_LINKS: Carrier = {
+  toServer: () => {},
+  toClient: () => true,
+  flush: () => {},
+  setAddress: () => {},
+  close: () => Promise.resolve(),
+}
+
+export class Outgoing {
+  /** Takes the payloads. It is replaced once, when the server begins to listen. */
+  carrier = NO_LINKS
+  readonly #toServers = new Batches<ServerId, ChainItem>()
+  readonly #toClients = new Batches<string, ServerMessage>()
+  /**
+   * Clients for which the carrier took no more in this iteration. They are gone, or too slow and about to be
+   * cut off.
+   */
+  readonly #refused = new Set<string>()
+  readonly #onBytes: (bytes: number) => void
+
+  /** @param onBytes - hears the size of each message, which is encoded and sent later. */
+  constructor(onBytes: (bytes: number) => void = () => {}) {
+    this.#onBytes = onBytes
+  }
+
+  toServer(to: ServerId, chain: ChainId, message: ChainMessage): void {
+    const batch = this.#toServers.add(to, { chain, message })
+    const bytes = chainMessageBytes(message)
+    this.#onBytes(bytes)
+    batch.bytes += bytes
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendServer(batch)
+  }
+
+  /** Whether to stop working for this client. */
+  refuses(client: string): boolean {
+    return this.#refused.has(client)
+  }
+
+  /** Whether a client has to read before it is given more data. */
+  isFull(client: string): boolean {
+    const waiting = this.carrier.waitingBytes?.(client) ?? 0
+    return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX
+  }
+
+  toClient(to: string, message: ServerMessage): void {
+    if (this.#refused.has(to)) return
+    const batch = this.#toClients.add(to, message)
+    const bytes = serverMessageBytes(message)
+    this.#onBytes(bytes)
+    batch.bytes += bytes
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendClient(batch)
+  }
+
+  /** Sends everything, other servers first. */
+  flush(): void {
+    for (const batch of this.#toServers.take()) this.#sendServer(batch)
+    for (const batch of this.#toClients.take()) this.#sendClient(batch)
+    if (this.#refused.size > 0) this.#refused.clear()
+    this.carrier.flush()
+  }
+
+  forgetClient(client: string): void {
+    this.#toClients.forget(client)
+  }
+
+  #sendServer(batch: Batch<ServerId, ChainItem>): void {
+    if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
+    batch.items = []
+    batch.bytes = 0
+  }
+
+  #sendClient(batch: Batch<string, ServerMessage>): void {
+    if (batch.items.length > 0 && !this.carrier.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
+    batch.items = []
+    batch.bytes = 0
+  }
+}
+
+/** One batch of messages for each receiver. Receivers without a message cost a turn nothing. */
+class Batches<Name, Item> {
+  readonly #batches = new Map<Name, Batch<Name, Item>>()
+  /** Batches that were begun in this iteration. */
+  #begun: Batch<Name, Item>[] = []
+
+  add(to: Name, item: Item): Batch<Name, Item> {
+    let batch = this.#batches.get(to)
+    if (batch === undefined) {
+      batch = { to, items: [], bytes: 0 }
+      this.#batches.set(to, batch)
+    }
+    if (batch.bytes === 0) this.#begun.push(batch)
+    batch.items.push(item)
+    return batch
+  }
+
+  bytesOf(to: Name): number {
+    return this.#batches.get(to)?.bytes ?? 0
+  }
+
+  /**
+   * Returns this iteration's batches in the order in which they were begun. A batch that was already sent
+   * because it was full may be among them, empty or twice.
+   */
+  take(): readonly Batch<Name, Item>[] {
+    const begun = this.#begun
+    if (begun.length > 0) this.#begun = []
+    return begun
+  }
+
+  forget(to: Name): void {
+    const batch = this.#batches.get(to)
+    if (batch === undefined) return
+    batch.items = []
+    batch.bytes = 0
+    this.#batches.delete(to)
+  }
+}
+
+/**
+ * Makes the carrier of a real server, which encodes its messages and sends them over a transport.
+ *
+ * @param notSent - hears why the transport did not take a message for another server.
+ * @param clusterId - the cluster that other servers must belong to. Default: the messages do not say.
+ */
+export const carrierOver = (
+  transport: Transport,
+  sent: Sent,
+  notSent: (to: string, reason: string) => void = () => {},
+  clusterId = '',
+): Carrier => ({
+  toServer: (to, items) => {
+    sent.messages += items.length
+    for (const payload of encodeChainPayloads(items, clusterId)) {
+      sent.payloads++
+      sent.bytes += payload.length
+      if (!transport.send(to, payload)) notSent(to, refusalOf(payload))
+    }
+  },
+  toClient: (to, messages) => encodeServerPayloads(messages).every((payload) => transport.send(to, payload)),
+  waitingBytes: (to) => transport.waitingBytes(to),
+  setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
+  refuse: (client, reason) => transport.refuse?.(client, reason),
+  flush: () => transport.flush(),
+  setAddress: (server, address) => transport.setAddress(server, address),
+  close: () => transport.close(),
+})
+
+const refusalOf = ({ length }: Uint8Array): string =>
+  length > TRANSPORT_LIMITS.frameBytesMax
+    ? `a payload has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
+    : `its queue has no room for ${length} bytes, or its address is not known`

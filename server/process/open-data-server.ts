@@ -1,0 +1,127 @@
+/** Runs a data server in a real process: with LMDB, a log, and this machine's sockets and timers. */
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import { endWithBug } from '../../client/node-bug.ts'
+import { nodeTimers } from '../../client/node-timers.ts'
+import { asChainId, asServerId } from '../../protocol/ids.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { closedLines } from '../../runtime/closed-lines.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import type { LinkProof } from '../../runtime/security/link-proof.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
+import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
+import type { Certificates } from '../../transport/certificates.ts'
+import { openServerTransport } from '../../transport/open-server.ts'
+import { DataServer } from '../data-server.ts'
+import type { DataServerOptions } from '../data-server-options.ts'
+import type { ClusterMemory } from '../membership/cluster-memory.ts'
+import { carrierOver, type Sent } from '../network/outgoing.ts'
+import type { DataServerPorts, StoredRecord, WalEvents } from '../ports.ts'
+import { recordWriter, storedRecords } from '../storage/chain-records.ts'
+import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
+import { openLmdbStore } from '../storage/lmdb-store.ts'
+import { LeaseClock } from './clock.ts'
+
+interface OpenDataServerOptions extends DataServerOptions {
+  readonly data: DataDirectory
+  /** Default: none. */
+  readonly memory?: ClusterMemory
+  /** Default: asks the system about the disk that the data directory is on. */
+  readonly disk?: () => DiskSpace
+  readonly clusterName: string
+  readonly transport: string
+  readonly listen: Address
+  /** The proof that both sides of a native connection must give. Default: nothing. */
+  readonly proof?: LinkProof
+  /** TLS of native connections over tcp. Default: null, none. */
+  readonly tls?: NodeTls | null
+  /**
+   * Recognises clients by their certificates where there is no `proof`. Default: null, everybody is let in.
+   */
+  readonly certificates?: Certificates | null
+  readonly logger: Logger
+  /** Hears how long each fdatasync of the log took. */
+  readonly syncTimes?: { add(ms: number): void }
+}
+
+/** A link that breaks again and again shows well enough in one line a second. */
+const LINK_LINES_PER_SECOND = 1
+
+/** Recovers what the disk holds, then listens. */
+export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
+  const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
+  const sent = { messages: 0, payloads: 0, bytes: 0 }
+  const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
+  const linkBroke = closedLines(logger, 'the link with another server broke', LINK_LINES_PER_SECOND)
+  const notSent = closedLines(logger, 'another server was not sent what it needs', LINK_LINES_PER_SECOND)
+  const opened = await openServerTransport({
+    transport,
+    self: id,
+    cluster: clusterName,
+    listen,
+    ...proof,
+    secure,
+    ...(certificates !== undefined && { certificates }),
+    events: {
+      onPayload: server.incoming.onPayload,
+      onDown: (peer, reason) => {
+        if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
+        server.onDown(peer)
+      },
+      onProtocolError: closedLines(logger, 'connection closed: not our protocol, or nobody of ours'),
+    },
+  })
+  server.listen(carrierOver(opened.transport, sent, notSent, options.clusterId), opened.address)
+  return server
+}
+
+function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts {
+  const version = packageVersion()
+  let wal: Wal | null = null
+  const chainsPath = join(options.data.path, 'chains')
+  return {
+    clock: new LeaseClock(),
+    stopwatchMs: () => performance.now(),
+    timers: nodeTimers,
+    logger: options.logger,
+    atIterationEnd: setImmediate,
+    onBug: endWithBug,
+    openWal: (events) => {
+      const opened = openServerWal(options, events)
+      wal = opened.wal
+      return opened
+    },
+    storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
+    openStore: (chain, events) => openLmdbStore({ path: join(chainsPath, chain), ...events }),
+    deleteStore: (chain) => rmSync(join(chainsPath, chain), { recursive: true, force: true }),
+    disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
+    ...(options.memory !== undefined && { memory: options.memory }),
+    resources: () => ({
+      version,
+      residentBytes: process.memoryUsage.rss(),
+      uptimeMs: Math.round(performance.now()),
+      traffic: { ...sent, syncs: wal?.syncs ?? 0 },
+    }),
+  }
+}
+
+function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalEvents) {
+  const { wal, replay } = openWal({
+    directory: join(data.path, 'wal'),
+    owner: `server ${id} ${data.dataId}`,
+    fsync,
+    ...(syncTimes !== undefined && { syncTimes }),
+    ...events,
+    // A sync would wait for the batch of a store, too.
+    mayBlock: () => !isStoreWriting() && events.mayBlock?.() === true,
+  })
+  function* records(): Generator<StoredRecord> {
+    for (const record of replay()) yield* storedRecords(record)
+    if (wal.tornTail !== null)
+      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
+  }
+  return { wal, writer: recordWriter(wal), records: records() }
+}

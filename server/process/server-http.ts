@@ -1,0 +1,52 @@
+/** Opens a data server's http listener: health, readiness, metrics, and copies of its chains. */
+import type { Logger } from 'pino'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
+import type { LatencyHistogram } from '../../runtime/latency.ts'
+import type { Guard } from '../../runtime/security/guard.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import { backupRoute } from '../backup/backup-listener.ts'
+import type { DataServer } from '../data-server.ts'
+import { unreadyReason } from '../status/readiness.ts'
+import { slotUsageRoutes } from '../status/slot-usage.ts'
+
+/** @throws if the port is taken. */
+export async function openServerHttp(options: {
+  readonly server: DataServer
+  readonly cluster: ClusterOptions
+  readonly listen: Address
+  readonly guard: Pick<Guard, 'logins' | 'certificates'>
+  readonly tls: NodeTls | null
+  readonly syncTimes: LatencyHistogram
+  readonly logger: Logger
+}): Promise<HttpListener> {
+  const { server, cluster, listen, guard, tls, syncTimes, logger } = options
+  const unready = (status = server.status()) => unreadyReason(status)
+  const http = await openHttpListener({
+    ...listen,
+    logins: guard.logins,
+    certificates: guard.certificates,
+    tls,
+    status: () => server.status(),
+    unhealthy: () => server.storageError?.message ?? null,
+    unready,
+    metrics: async () => {
+      const { serverMetrics } = await import('../status/metrics.ts')
+      return serverMetrics(() => {
+        const status = server.status()
+        const configurationsOf = (chain: ChainId) => server.configurationsOf(chain)
+        const certificateSeconds = tls?.secondsLeft ?? null
+        const times = { listeners: server.listenerTimes, syncTimes }
+        return { status, ...times, configurationsOf, unready: unready(status), certificateSeconds }
+      })
+    },
+    routes: {
+      '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
+      ...slotUsageRoutes(server),
+    },
+  })
+  server.httpPort = http.port
+  return http
+}

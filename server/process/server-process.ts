@@ -1,0 +1,342 @@
+/** Starts the parts of a data server in order, and stops them in reverse. */
+
+import type { Logger } from 'pino'
+import { parseServers } from '../../client/coordinator/addresses.ts'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { endWithBug } from '../../client/node-bug.ts'
+import type { ClusterOptions, Replication } from '../../protocol/cluster.ts'
+import { asServerId } from '../../protocol/ids.ts'
+import type { TransportEvents } from '../../protocol/transport.ts'
+import { checkNodeName } from '../../protocol/transport.ts'
+import { LocalStore } from '../../redis/local-store.ts'
+import { openRedisListener, type NodeListener as RedisListener } from '../../redis/node-listener.ts'
+import { nodeRedisPorts } from '../../redis/node-ports.ts'
+import { proceduresOf } from '../../redis/program.ts'
+import { ProgramHost } from '../../redis/program-host.ts'
+import { ProxyStore } from '../../redis/proxy-store.ts'
+import { accessOf } from '../../redis/user-access.ts'
+import { closedLines } from '../../runtime/closed-lines.ts'
+import { clusterOptionsFromJson, notesFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import type { ControlPorts } from '../../runtime/control-ports.ts'
+import type { HttpListener } from '../../runtime/http/listener.ts'
+import { LatencyHistogram } from '../../runtime/latency.ts'
+import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
+import { type Guard, guardOf } from '../../runtime/security/guard.ts'
+import { linkProof, memberCredentials, noteBroker } from '../../runtime/security/link-proof.ts'
+import type { ClusterSecret } from '../../runtime/security/secret.ts'
+import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { type DataDirectory, openDataDirectory } from '../../runtime/storage/data-directory.ts'
+import { checkTransport, openClientTransport } from '../../transport/open-client.ts'
+import type { DataServer } from '../data-server.ts'
+import type { MakeHost } from '../hosting/replica-host.ts'
+import { ClusterMemory } from '../membership/cluster-memory.ts'
+import { Membership } from '../membership/membership.ts'
+import type { MembershipOptions } from '../membership/membership-ports.ts'
+import { SESSION_MS, SHUT_OUT } from '../membership/own-tree.ts'
+import { FSYNC } from '../storage/durability.ts'
+import { openDataServer } from './open-data-server.ts'
+import { openServerHttp } from './server-http.ts'
+
+interface ServerProcessOptions {
+  readonly id: string
+  readonly dataPath: string
+  /** The host name under which peers and clients dial this server. */
+  readonly host: string
+  readonly port: number
+  readonly httpPort: number
+  readonly zone: string
+  /** Null: as the options of the cluster say when the session begins. */
+  readonly sessionTimeoutMs: number | null
+  /**
+   * How late the ensemble's leader may hear of a renewal: a tick of Apache ZooKeeper. Our leader hears it at
+   * once.
+   */
+  readonly touchLagMs: number
+  readonly coordinators: readonly string[]
+  readonly clusterName: string
+  readonly transport: string
+  /** See `copyShare` of the chain's limits. Default: that of the chain. */
+  readonly joinRate?: number
+  /** Port of the Redis listener; 0 takes a free one; null: there is no listener. */
+  readonly redisPort?: number | null
+  /**
+   * Port for the chains that this server follows, if there are several. Null: `REPLICA_PORT_OFFSET` above the
+   * other.
+   */
+  readonly redisReplicaPort?: number | null
+  /** Whether the Redis listener also answers for other servers. */
+  readonly redisProxy?: boolean
+  /** The cluster's secret. Default: null, the cluster has none, and nobody has to prove who he is. */
+  readonly secret?: ClusterSecret | null
+  /** Default: null, no listener and no link uses TLS. */
+  readonly tls?: TlsFiles | null
+  /** Version of this program, which the listeners show. */
+  readonly version?: string
+  readonly logger: Logger
+  /** Loads the other protocols than the chain's. Absent: a cluster with such a protocol is refused. */
+  readonly makeHosts?: (replication: Replication) => Promise<MakeHost | null>
+}
+
+/**
+ * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
+ *
+ * @throws if the directory is another server's, a port is taken, the log is damaged, or SIGTERM came first.
+ */
+export async function startServerProcess(options: ServerProcessOptions): Promise<{ stop(): Promise<void> }> {
+  const { id, logger } = options
+  checkOptions(options)
+  const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
+  const secret = options.secret ?? null
+  const tls = NodeTls.of(options.tls ?? null, logger)
+  const guard = guardOf({ secret, tls, logger })
+  if (secret !== null) noteBroker(options.transport, logger)
+  const ports = nodeControlPorts(logger, { ...guard.tree, ...(tls && { tls: tls.dial }) })
+  const { cluster, memory } = await findCluster(options, ports, data)
+  const { durability, replication } = cluster
+  const makeHost = (await options.makeHosts?.(replication)) ?? null
+  const incarnation = data.nextIncarnation()
+  let membership: Membership | null = null
+  const programs = new ProgramHost(nodeRedisPorts, faultLines(logger))
+  const syncTimes = new LatencyHistogram()
+  const server = await openDataServer({
+    id: asServerId(id),
+    data,
+    memory,
+    incarnation,
+    clusterName: options.clusterName,
+    clusterId: cluster.clusterId,
+    fsync: FSYNC[durability],
+    replication,
+    ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
+    ...(makeHost !== null && { makeHost }),
+    procedures: proceduresOf(programs),
+    transport: options.transport,
+    listen: { host: options.host, port: options.port },
+    ...(secret !== null && { proof: linkProof(secret, guard.users) }),
+    tls,
+    certificates: guard.certificates,
+    logger,
+    syncTimes,
+    onReport: (chain, report) => membership?.report(chain, report),
+    onStranger: (server) => membership?.meet(server),
+    onStorageFailed: () => void membership?.abandon(),
+  })
+  const http: HttpListener = await openServerHttp({
+    server,
+    cluster,
+    listen: { host: options.host, port: options.httpPort },
+    guard,
+    tls,
+    syncTimes,
+    logger,
+  })
+  const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
+  membership = new Membership({
+    server,
+    clusterId: cluster.clusterId,
+    memory,
+    coordinators: options.coordinators,
+    sessionTimeoutMs: options.sessionTimeoutMs,
+    touchLagMs: options.touchLagMs,
+    registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
+    nextIncarnation: () => data.nextIncarnation(),
+    onSession: watchersOf(guard, server),
+    ports,
+  })
+  memory.onOptions = (changed) => server.durability.follow(changed)
+  membership.start(incarnation)
+  logger.info(
+    { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
+    'data server is up',
+  )
+  return { stop: () => stopAll({ server, membership, redis, http, tls, data, logger }) }
+}
+
+/** Refuses wrong names and addresses before a directory is made for the server. */
+function checkOptions(options: ServerProcessOptions): void {
+  checkNodeName('node', options.id)
+  checkNodeName('cluster', options.clusterName)
+  checkTransport(options.transport)
+  parseServers(options.coordinators)
+}
+
+function registrationOf(
+  { id, host, zone }: ServerProcessOptions,
+  parts: Pick<Parts, 'server' | 'http' | 'redis'> & { readonly dataId: string },
+): MembershipOptions['registration'] {
+  const { server, http, redis, dataId } = parts
+  return {
+    server: asServerId(id),
+    host,
+    zone,
+    dataId,
+    port: server.address?.port ?? 0,
+    httpPort: http.port,
+    redisPort: redis?.port ?? 0,
+    redisReplicaPort: redis?.replicaPort ?? 0,
+    get bytes() {
+      const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
+      return Object.fromEntries(replicas.map(({ chain, store }) => [chain, store.storedBytes]))
+    },
+    get durability() {
+      return server.durability.present
+    },
+  }
+}
+
+/**
+ * Lets others watch the tree in each session. The server's status shows what the manager notes about chains.
+ */
+const watchersOf = (guard: Guard, server: DataServer) => (session: CoordinatorClient) => {
+  guard.users?.follow(session)
+  session.watchData(PATHS.notes, (znode) => {
+    const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
+    server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
+  })
+}
+
+interface Parts {
+  readonly server: DataServer
+  readonly membership: Membership | null
+  readonly redis: RedisListener | null
+  readonly http: HttpListener
+  readonly tls: NodeTls | null
+  readonly data: DataDirectory
+  readonly logger: Logger
+}
+
+async function stopAll({ server, membership, redis, http, tls, data, logger }: Parts): Promise<void> {
+  server.loseSession() // it stops serving here, so that the session may end
+  await membership?.stop()
+  await redis?.close()
+  await server.stop()
+  await http.close()
+  tls?.close()
+  data.close()
+  logger.info('data server has stopped')
+}
+
+/** The members of a Redis Cluster use this offset for their own connections, so firewalls know it. */
+const REPLICA_PORT_OFFSET = 10_000
+
+const replicaPortFor = (port: number): number => {
+  if (port === 0) return 0
+  return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
+}
+
+async function openRedis(
+  options: ServerProcessOptions,
+  server: DataServer,
+  chainCount: number,
+  {
+    guard,
+    tls,
+    programs,
+  }: { readonly guard: Guard; readonly tls: NodeTls | null; readonly programs: ProgramHost },
+): Promise<RedisListener | null> {
+  const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
+  const { transport, clusterName: cluster } = options
+  if (redisPort === null) return null
+  const local = new LocalStore(server)
+  // Use the name that is in its certificate, and that all others dial.
+  const address = server.address === null ? null : { host, port: server.address.port }
+  const security = {
+    ...(secret !== null && { credentials: memberCredentials(secret) }),
+    ...(tls !== null && { tls: tls.dial }),
+  }
+  const dial = (self: string, events: TransportEvents) =>
+    openClientTransport({ transport, self, cluster, events, ...security })
+  return openRedisListener({
+    programs,
+    store: redisProxy ? new ProxyStore({ local, address, ports: programs.ports, dial }) : local,
+    host,
+    port: redisPort,
+    replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,
+    proxies: redisProxy,
+    access: accessOf(guard),
+    tls,
+    version: options.version ?? '',
+    onProtocolError: closedLines(logger, 'redis: connection closed'),
+    onBug: endWithBug,
+  })
+}
+
+/** Logs the exceptions that have ended a request. A client can repeat its request, so lines are limited. */
+function faultLines(logger: Logger): (error: unknown) => void {
+  const log = closedLines(logger, 'redis: a request has failed because of a bug; please report it', 1)
+  return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
+}
+
+/** @throws if the directory belongs to another cluster and remembers nothing of this one. */
+async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
+  const memory = new ClusterMemory(data.path)
+  // The coordinators may refuse their old directories. The old version must then still open this one.
+  const startsAlone = memory.options !== null && !data.isOutdated
+  const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
+  data.adoptCluster(cluster.clusterId)
+  memory.learnOptions(cluster)
+  return { cluster, memory }
+}
+
+/** A server that remembers its cluster waits this long for the coordinators. */
+const PATIENCE_MS = 5000
+
+/**
+ * Waits until the cluster's first manager has written the options. A server that has belonged to the cluster
+ * before also starts without the coordinators. It serves nothing until they admit it, but it can tell what it
+ * holds.
+ */
+async function clusterOptions(
+  options: ServerProcessOptions,
+  { openSession }: Pick<ControlPorts, 'openSession'>,
+  { remembered, startsAlone }: { remembered: ClusterOptions | null; startsAlone: boolean },
+): Promise<ClusterOptions> {
+  const client = openSession({
+    servers: options.coordinators,
+    sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_MS,
+  })
+  let isLate = false
+  const patience = setTimeout(() => {
+    isLate = startsAlone
+    if (isLate) void client.close() // this ends the request that is under way
+  }, PATIENCE_MS)
+  const waiting = setInterval(() => {
+    options.logger.warn(
+      { coordinators: options.coordinators },
+      'waiting for the coordinators and the cluster options',
+    )
+  }, 5000)
+  let complainedOf = -1
+  let shutOut = false
+  try {
+    for (;;) {
+      const found = await client.getData(PATHS.cluster).catch((error: unknown) => {
+        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut) options.logger.error(SHUT_OUT)
+        shutOut ||= isCoordinatorError(error, 'NO_AUTH')
+        return null
+      })
+      const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
+      // This server starts with the options of its own cluster. The membership finds out whose coordinators
+      // these are.
+      if (cluster !== null)
+        return remembered && remembered.clusterId !== cluster.clusterId ? remembered : cluster
+      if (isLate && remembered !== null) {
+        options.logger.warn(
+          { coordinators: options.coordinators },
+          'no coordinator answers: started by what this server remembers of its cluster. It serves nothing until they admit it',
+        )
+        return remembered
+      }
+      if (found !== null && found.stat.version !== complainedOf) {
+        complainedOf = found.stat.version
+        options.logger.error(`${PATHS.cluster} holds no cluster options: waiting until somebody corrects it`)
+      }
+      await new Promise((resolve) => setTimeout(resolve, 100))
+    }
+  } finally {
+    clearInterval(waiting)
+    clearTimeout(patience)
+    await client.close()
+  }
+}

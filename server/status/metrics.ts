@@ -1,0 +1,191 @@
+/** The metrics of a data server. docs/OPERATIONS.md says for each what to do when it is bad. */
+import { membersWanted } from '../../protocol/cluster.ts'
+import type { LatencyHistogram } from '../../runtime/latency.ts'
+import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
+import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
+import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
+import type { ListenerTimes } from '../clients/listener-times.ts'
+import type { DataServerStatus } from '../data-server.ts'
+
+type ReplicaNumbers = DataServerStatus['replicas'][number]
+
+export interface ServerView extends CertificateView {
+  readonly status: DataServerStatus
+  readonly listeners: ReadonlyMap<string, ListenerTimes>
+  readonly syncTimes: LatencyHistogram
+  /** Number of configurations of a chain that this process has adopted. */
+  readonly configurationsOf: (chain: ReplicaNumbers['chain']) => number
+  /** The reason why `/readyz` refuses; null: it does not. */
+  readonly unready: string | null
+}
+
+export const serverMetrics = (look: () => ServerView): MetricPage<ServerView> =>
+  new MetricPage([...REQUESTS, ...SERVER, ...CERTIFICATE_FAMILIES, ...REPLICAS], look)
+
+const REQUESTS: readonly Family<ServerView>[] = [
+  {
+    type: 'histogram',
+    name: 'catenary_request_seconds',
+    help: 'Time from a request to its answer, by operation and, for reads, consistency; without failures',
+    times: ({ listeners }) =>
+      [...listeners].flatMap(([listener, { byKind }]) =>
+        byKind.map(
+          ({ operation, consistency, times }) => [{ listener, operation, consistency }, times] as const,
+        ),
+      ),
+  },
+  counter(
+    'catenary_requests_failed_total',
+    'Refused requests by error code, with redirects',
+    ({ listeners }) =>
+      [...listeners].flatMap(([listener, { failures }]) =>
+        [...failures].map(([code, count]): Row => [{ listener, code }, count]),
+      ),
+  ),
+  gauge('catenary_requests_pending', 'Requests without an answer', ({ status }) => status.pendingRequests),
+]
+
+const SERVER: readonly Family<ServerView>[] = [
+  gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
+  ...diskFamilies<ServerView>(({ status }) => status.disk),
+  gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) => +(status.storage === 'ok')),
+  gauge('catenary_other_cluster', '1 while the reached coordinators serve another cluster', ({ status }) =>
+    status.otherCluster === null ? 0 : 1,
+  ),
+  gauge(
+    'catenary_lease_seconds',
+    'Time for which strong reads may still be answered here without the chain; 0 without a lease',
+    ({ status }) => status.leaseMs / 1000,
+  ),
+  gauge(
+    'catenary_lease_margin_seconds',
+    'Time that was left at the last renewal of the lease; below 0 if it had expired',
+    ({ status }) => status.leaseMarginMs / 1000,
+  ),
+  counter('catenary_lease_expiries_total', 'Expired leases', ({ status }) => status.leaseExpiries),
+  {
+    type: 'histogram',
+    name: 'catenary_fsync_seconds',
+    help: 'Duration of each fdatasync of the log',
+    times: ({ syncTimes }) => [[{}, syncTimes]],
+  },
+  gauge(
+    'catenary_log_unsynced_records',
+    'Records of the log that a power cut would lose',
+    ({ status }) => status.unsyncedRecords,
+  ),
+  ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
+    counter<ServerView>(
+      `catenary_link_${what}_total`,
+      `Sent to other servers: ${what}. Several messages share a payload`,
+      ({ status }) => status.traffic?.[what] ?? 0,
+    ),
+  ),
+]
+
+type OfReplica = (replica: ReplicaNumbers) => number | boolean | null
+
+/** A number of each replica; null leaves it out. */
+const each =
+  (value: OfReplica) =>
+  ({ status }: ServerView): Row[] =>
+    status.replicas.flatMap((replica): Row[] => {
+      const number = value(replica)
+      return number === null ? [] : [[{ chain: replica.chain }, Number(number)]]
+    })
+
+const gaugeOfEach = (name: string, help: string, value: OfReplica) => gauge(name, help, each(value))
+const counterOfEach = (name: string, help: string, value: OfReplica) => counter(name, help, each(value))
+
+/** A number of each replica with a successor. */
+const gaugeOfLinks = (
+  name: string,
+  help: string,
+  value: (successor: NonNullable<ReplicaNumbers['successor']>) => number,
+) =>
+  gauge(name, help, ({ status }: ServerView) =>
+    status.replicas.flatMap(({ chain, successor }): Row[] =>
+      successor === null ? [] : [[{ chain, successor: successor.server }, value(successor)]],
+    ),
+  )
+
+const REPLICAS: readonly Family<ServerView>[] = [
+  gauge(
+    'catenary_replica_role',
+    '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
+    ({ status }) => status.replicas.map(({ chain, role }): Row => [{ chain, role }, 1]),
+  ),
+  gaugeOfEach('catenary_replica_serving', '1 if it serves', (of) => of.serving),
+  gaugeOfEach('catenary_chain_epoch', 'Number of the configuration', (of) => of.epoch),
+  gaugeOfEach(
+    'catenary_chain_serving_members',
+    'Serving members of that configuration',
+    (of) => of.members.filter(({ serving }) => serving).length,
+  ),
+  gauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
+    const { cluster, replicas } = status
+    return cluster ? replicas.map(({ chain }): Row => [{ chain }, membersWanted(cluster, chain)]) : []
+  }),
+  counter('catenary_configurations_total', 'Configurations adopted since the start', (view) =>
+    each(({ chain }) => view.configurationsOf(chain))(view),
+  ),
+  counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (of) => of.commit),
+  gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (of) => of.dirty),
+  gaugeOfEach('catenary_keys', 'Keys in the store', (of) => of.keys),
+  gaugeOfEach('catenary_client_sessions', 'Clients whose results are stored', (of) => of.sessions),
+  counterOfEach('catenary_writes_total', 'Writes accepted by the head', (of) => of.counters.writes),
+  counterOfEach('catenary_local_reads_total', 'Strong reads answered alone', (of) => of.counters.localReads),
+  counterOfEach(
+    'catenary_version_queries_total',
+    'Questions to the tail',
+    (of) => of.counters.versionQueries,
+  ),
+  counterOfEach(
+    'catenary_version_query_reads_total',
+    'Strong reads of dirty keys, which needed the tail',
+    (of) => of.counters.versionQueryReads,
+  ),
+  counterOfEach(
+    'catenary_barriers_total',
+    'Barriers, for reads without a lease',
+    (of) => of.counters.barriers,
+  ),
+  counterOfEach(
+    'catenary_barrier_reads_total',
+    'Strong reads that travelled the chain',
+    (of) => of.counters.barrierReads,
+  ),
+  gaugeOfEach('catenary_delegations', 'Keys that clients may answer by themselves', (of) => of.delegations),
+  counterOfEach(
+    'catenary_delegation_wait_seconds_total',
+    'Time in which writes waited for clients that answer reads by themselves',
+    (of) => of.delegationWaitMs / 1000,
+  ),
+  gaugeOfEach('catenary_reads_waiting', 'Reads that wait for the tail or a barrier', (of) => of.waitingReads),
+  gaugeOfEach(
+    'catenary_store_backlog_bytes',
+    'Changes that are not in the file of the store yet',
+    (of) => of.storeBacklogBytes,
+  ),
+  gaugeOfEach(
+    'catenary_receiving_snapshot',
+    '1 while it receives a copy of all data',
+    (of) => of.receivingSnapshot,
+  ),
+  gaugeOfEach(
+    'catenary_unreadable_entry',
+    'The entry of a neighbour or of its own log that it cannot read; 0 for another message; absent if there is none',
+    (of) => of.unread?.seq ?? null,
+  ),
+  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => of.suspects !== null),
+  gaugeOfLinks(
+    'catenary_link_lag_entries',
+    'Entries that the successor is not known to have',
+    ({ lag }) => lag,
+  ),
+  gaugeOfLinks(
+    'catenary_link_hop_seconds',
+    'Smoothed time until the successor confirms an entry',
+    ({ hopMs }) => hopMs / 1000,
+  ),
+]

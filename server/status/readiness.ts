@@ -1,0 +1,31 @@
+import { membersWanted } from '../../protocol/cluster.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import type { DataServerStatus } from '../data-server.ts'
+
+/**
+ * Whether a data server serves everything that it should. `/readyz` shows it, and a rolling restart waits for
+ * it before the next server. A lease is not needed, because without coordinators the server goes on through
+ * the chain. A spare server is ready if its disk has room.
+ *
+ * @returns null if it is ready, else the reason.
+ */
+export function unreadyReason(status: DataServerStatus): string | null {
+  if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
+  if (status.otherCluster !== null)
+    return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
+  if (!status.admitted) return 'this server is not registered at the coordinators yet'
+  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : membersWanted(status.cluster, chain))
+  for (const { chain, members, serving, leaving, role, epoch, holdsData, unread } of status.replicas) {
+    if (unread !== null) return `${chain}: ${unread.text}`
+    if (role === 'joining') return `${chain}: joining, it is being copied`
+    if (members.some((member) => member.server === status.server)) {
+      if (leaving) return `${chain}: leaving`
+      if (!serving) return `${chain}: a member, not serving yet`
+    } else if (holdsData && epoch === 0) return `${chain}: its configuration is not known here yet`
+    else if (holdsData && members.filter((member) => member.serving).length < wanted(chain))
+      return `${chain}: short of members, and this server is none of them yet`
+  }
+  const isSpare = status.replicas.every(({ role }) => role === 'none')
+  if (isSpare && status.isFull) return 'its disk is full: no chain can use it'
+  return null
+}

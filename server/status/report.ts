@@ -1,0 +1,14 @@
+import type { ServerReport } from '../../coordinator/manager/recovery.ts'
+import { asChainId, asServerId } from '../../protocol/ids.ts'
+import type { DataServerStatus } from '../data-server.ts'
+
+/** Returns what counts of a server's status when the coordinators have lost the tree. */
+export const serverReportOf = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({
+  server: asServerId(server),
+  configurations,
+  held: new Map(
+    replicas
+      .filter(({ heldEpoch }) => heldEpoch > 0)
+      .map(({ chain, heldEpoch }) => [asChainId(chain), heldEpoch]),
+  ),
+})

@@ -1,0 +1,94 @@
+/** Counts the keys, bytes and requests of each slot, and only when an operator asks. */
+import type { ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { slotOfStored } from '../../chain/slots/slot-records.ts'
+import { isReserved } from '../../protocol/collections.ts'
+import { asChainId, type Key } from '../../protocol/ids.ts'
+import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import type { Route } from '../../runtime/http/listener.ts'
+import type { DataServer } from '../data-server.ts'
+import type { StoreSnapshot } from '../storage/durable-store.ts'
+
+/** Each list has one number for each slot. */
+export interface SlotSizes {
+  readonly keys: number[]
+  /** Bytes of keys and values. */
+  readonly bytes: number[]
+}
+
+/** Requests are counted for this long. */
+export const LOAD_SECONDS = 3
+const PAGE_BYTES = 128 * 1024
+const COUNTS_AT_ONCE_MAX = 4
+
+export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
+
+/**
+ * Reads a whole snapshot, with at most half of one core.
+ *
+ * @param onPage - is called now and then. It may throw to end the counting.
+ */
+export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
+  const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
+  for (let after: Key | null = null; ; ) {
+    const begunMs = performance.now()
+    const page = snapshot.page(after, PAGE_BYTES)
+    if (page.length === 0) return { keys, bytes }
+    for (const { key, value } of page) {
+      after = key
+      const slot = slotOfStored(key)
+      if (slot === null) continue
+      if (!isReserved(key)) keys[slot] = (keys[slot] ?? 0) + 1
+      bytes[slot] = (bytes[slot] ?? 0) + key.length + value.length
+    }
+    await sleep(performance.now() - begunMs)
+    onPage()
+  }
+}
+
+/** Returns a function that tells the asker every second that the work goes on, and throws if it has gone. */
+export function keepWaiting(response: ServerResponse): () => void {
+  let toldMs = performance.now()
+  return () => {
+    if (response.destroyed) throw new Error('the reader has gone')
+    if (performance.now() - toldMs < 1000) return
+    toldMs = performance.now()
+    response.writeProcessing()
+  }
+}
+
+/** `/slot-sizes?chain=c0` answers with `SlotSizes`, and `/slot-load` with the requests for each slot. */
+export function slotUsageRoutes(server: DataServer): Record<string, Route> {
+  let running = 0
+  const route =
+    (count: (response: ServerResponse, query: URLSearchParams) => Promise<unknown>): Route =>
+    async (_, response, query) => {
+      try {
+        if (++running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
+        const json = JSON.stringify(await count(response, query))
+        response.writeHead(200, { 'content-type': 'application/json' }).end(json)
+      } catch (error) {
+        response.writeHead(503, { 'content-type': 'text/plain' }).end(`${(error as Error).message}\n`)
+      } finally {
+        running--
+      }
+    }
+  return {
+    '/slot-sizes': route(async (response, query) => {
+      const hosted = server.hosted(asChainId(query.get('chain') ?? ''))
+      const snapshot = hosted?.status.serving ? hosted.store.openSnapshot() : null
+      if (snapshot === null) throw new Error(`${server.id} does not serve that chain`)
+      return sizesOf(snapshot, keepWaiting(response)).finally(() => snapshot.close())
+    }),
+    '/slot-load': route(async () => {
+      const requests = zeroForEachSlot()
+      const count = (keys: readonly Key[]) => {
+        for (const slot of keys.map(slotOf)) requests[slot] = (requests[slot] ?? 0) + 1
+      }
+      server.view.keyCounters.add(count)
+      await sleep(LOAD_SECONDS * 1000, undefined, { ref: false })
+      server.view.keyCounters.delete(count)
+      return requests
+    }),
+  }
+}

@@ -1,0 +1,221 @@
+/** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
+import type { LogRecord } from '../../chain/events.ts'
+import { entryBytes } from '../../protocol/entry.ts'
+import type { ChainId, Epoch, Position } from '../../protocol/ids.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
+
+/** One record in so many is remembered, so that the log can be cut there once a store holds what it says. */
+const MARK_EVERY = 1024
+
+interface Mark {
+  readonly seq: number
+  readonly walPosition: number
+}
+
+/** The newest position of a chain that has become durable. */
+export interface Durable {
+  readonly walPosition: number
+  readonly position: Position
+  readonly rewrites: number
+}
+
+interface Pending extends Durable {
+  walPosition: number
+  position: Position
+  rewrites: number
+}
+
+interface ChainTrack {
+  /** Positions that wait to become durable, one for each iteration. */
+  pending: Pending[]
+  /** The position of this iteration, which moves as the turn's records are written. */
+  open: Pending | null
+  /** Truncations and resets of this incarnation. */
+  rewrites: number
+  marks: Mark[]
+  sinceMark: number
+  lastSeq: number
+  flushedSeq: number
+  /** The newest `member` record, until the store says the same. */
+  member: { readonly epoch: Epoch; readonly walPosition: number } | null
+}
+
+type Wanted = Exclude<LogRecord, { type: 'commit' }>
+
+/**
+ * Records that are written together: entries of one chain that follow one another, or one of another type.
+ */
+interface Run {
+  readonly chain: ChainId
+  readonly records: Wanted[]
+  bytes: number
+}
+
+const RUN_BYTES_MAX = 256 * 1024
+
+/**
+ * Writes the records of replicas to the log, tells each replica what has become durable, and drops what the
+ * stores hold. Commit watermarks are hints, and only the last one of a turn is written.
+ */
+export class ChainLog {
+  readonly #wal: ServerWal
+  readonly #writer: RecordWriter
+  /** The records of this iteration. */
+  #runs: Run[] = []
+  readonly #tracks = new Map<ChainId, ChainTrack>()
+  readonly #commits = new ShortLivedMap<ChainId, Position>()
+
+  constructor(wal: ServerWal, writer: RecordWriter) {
+    this.#wal = wal
+    this.#writer = writer
+  }
+
+  /** Takes a record. It is encoded at the end of the iteration, after the successor has been sent it. */
+  append(chain: ChainId, record: LogRecord): void {
+    if (record.type === 'commit') {
+      this.#commits.set(chain, record.position)
+      return
+    }
+    if (record.type === 'reset') this.#commits.delete(chain) // the watermark is about what is void now
+    const bytes = record.type === 'entry' ? entryBytes(record.entry) : RUN_BYTES_MAX
+    const run = this.#runs.at(-1)
+    if (run?.chain === chain && record.type === 'entry' && run.bytes < RUN_BYTES_MAX) {
+      run.records.push(record)
+      run.bytes += bytes
+    } else this.#runs.push({ chain, records: [record], bytes })
+  }
+
+  /**
+   * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
+   */
+  write(): void {
+    if (this.#runs.length > 0) {
+      for (const { chain, records } of this.#runs) {
+        const walPosition = this.#writer.append(chain, records)
+        const track = this.#track(chain)
+        for (const record of records) note(track, record, walPosition)
+      }
+      this.#runs = []
+      for (const track of this.#tracks.values()) track.open = null
+    }
+    for (const [chain, position] of this.#commits)
+      this.#writer.appendHint(chain, { type: 'commit', position })
+    this.#commits.clear()
+    this.#wal.write()
+  }
+
+  /** Lets the records of a removed chain be dropped with those of the others. */
+  forget(chain: ChainId): void {
+    this.#tracks.delete(chain)
+  }
+
+  /** Brings the hints at least to the page cache. */
+  writeHints(): void {
+    this.#wal.writeHints()
+  }
+
+  #track(chain: ChainId): ChainTrack {
+    let track = this.#tracks.get(chain)
+    if (track === undefined) {
+      track = {
+        pending: [],
+        open: null,
+        rewrites: 0,
+        marks: [],
+        sinceMark: 0,
+        lastSeq: 0,
+        flushedSeq: 0,
+        member: null,
+      }
+      this.#tracks.set(chain, track)
+    }
+    return track
+  }
+
+  /** Returns, for each chain that `mayConfirm`, the newest position that has become durable. */
+  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, Durable][] {
+    const walPosition = this.#wal.durablePosition
+    const durable: [ChainId, Durable][] = []
+    for (const [chain, track] of this.#tracks) {
+      if (track.pending.length === 0 || !mayConfirm(chain)) continue
+      let count = 0
+      while ((track.pending[count]?.walPosition ?? Infinity) <= walPosition) count++
+      const newest = track.pending[count - 1]
+      if (newest === undefined) continue
+      track.pending.splice(0, count)
+      const { epoch, seq } = newest.position // `position` may be a whole entry
+      durable.push([chain, { ...newest, position: { epoch, seq } }])
+    }
+    return durable
+  }
+
+  /**
+   * Drops the part of the log that all stores hold. The store of `chain` now survives a power cut up to
+   * `seq`, and says that its replica was a member in `memberEpoch`. A replica that had lost its last `member`
+   * record could not come back as the last serving one.
+   */
+  onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
+    const flushed = this.#track(chain)
+    flushed.flushedSeq = seq
+    if (flushed.member !== null && flushed.member.epoch <= memberEpoch) flushed.member = null
+    let safe = this.#wal.lastPosition
+    for (const track of this.#tracks.values()) {
+      if (track.member !== null) safe = Math.min(safe, track.member.walPosition)
+      if (track.flushedSeq >= track.lastSeq) continue // the store has all of it
+      let marked = 0
+      while (track.marks[0] !== undefined && track.marks[0].seq <= track.flushedSeq) {
+        marked = track.marks[0].walPosition
+        if (track.marks[1] === undefined || track.marks[1].seq > track.flushedSeq) break
+        track.marks.shift()
+      }
+      safe = Math.min(safe, marked)
+    }
+    if (safe > 0) this.#wal.dropBefore(safe)
+  }
+
+  /** Sorts the records of the log by chain when the server starts, and remembers what they cover. */
+  collect(records: Iterable<StoredRecord>): Map<ChainId, LogRecord[]> {
+    const byChain = new Map<ChainId, LogRecord[]>()
+    for (const { chain, record, walPosition } of records) {
+      const list = byChain.get(chain)
+      if (list === undefined) byChain.set(chain, [record])
+      else list.push(record)
+      const track = this.#track(chain)
+      if (record.type === 'entry') track.lastSeq = record.entry.seq
+      else if ('to' in record) track.lastSeq = record.to.seq
+      else if (record.type === 'member') track.member = { epoch: record.epoch, walPosition }
+      mark(track, walPosition)
+    }
+    return byChain
+  }
+}
+
+/** Notes where a record stands, so that it can be reported as durable and later be dropped. */
+function note(track: ChainTrack, record: Wanted, walPosition: number): void {
+  if (record.type === 'member') {
+    track.member = { epoch: record.epoch, walPosition }
+    return
+  }
+  const position: Position = record.type === 'entry' ? record.entry : record.to
+  if (record.type === 'truncate' || record.type === 'reset') {
+    track.rewrites++
+    track.marks = track.marks.filter((mark) => mark.seq <= position.seq)
+  }
+  if (track.open === null) {
+    track.open = { walPosition, position, rewrites: track.rewrites }
+    track.pending.push(track.open)
+  } else {
+    track.open.walPosition = walPosition
+    track.open.position = position
+    track.open.rewrites = track.rewrites
+  }
+  track.lastSeq = position.seq
+  mark(track, walPosition)
+}
+
+function mark(track: ChainTrack, walPosition: number): void {
+  if (++track.sinceMark < MARK_EVERY) return
+  track.sinceMark = 0
+  track.marks.push({ seq: track.lastSeq, walPosition })
+}

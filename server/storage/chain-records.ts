@@ -1,0 +1,136 @@
+/** Encodes the records of chains for the one log: a type, the name of the chain, and the content. */
+import type { LogRecord } from '../../chain/events.ts'
+import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
+import { type Entry, emptyEntry } from '../../protocol/entry.ts'
+import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ, type Position } from '../../protocol/ids.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
+import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
+import type { Wal } from '../../runtime/storage/wal/wal.ts'
+import type { RecordWriter, StoredRecord } from '../ports.ts'
+
+/** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
+export const RECORD_TYPE = {
+  entry: 1,
+  truncate: 2,
+  reset: 3,
+  commit: 4,
+  member: 5,
+  other: 6,
+} as const satisfies Record<LogRecord['type'], number>
+
+/**
+ * Appends records to a log on the disk. Entries that are appended together share one record, because each
+ * record costs a header, a checksum and a dozen calls.
+ */
+export function recordWriter(wal: Wal): RecordWriter {
+  const headers = new Map<ChainId, Uint8Array>()
+  const headerOf = (chain: ChainId): Uint8Array => {
+    let header = headers.get(chain)
+    if (header === undefined) {
+      header = recordHeader(chain)
+      headers.set(chain, header)
+    }
+    return header
+  }
+  return {
+    append(chain, records) {
+      const entries: Entry[] = []
+      for (const record of records) {
+        if (record.type !== 'entry')
+          return wal.append(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain))
+        entries.push(record.entry)
+      }
+      return wal.append(RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
+    },
+    appendHint: (chain, record) =>
+      wal.appendHint(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain)),
+  }
+}
+
+/** Returns what stands before each record of a chain: the length of its name, and the name. */
+export function recordHeader(chain: ChainId): Uint8Array {
+  const header = new Uint8Array(1 + chain.length)
+  header[0] = chain.length
+  for (let i = 0; i < chain.length; i++) header[1 + i] = chain.charCodeAt(i)
+  return header
+}
+
+/** Encodes the content. The log must copy it at once, because the next call may write over it. */
+export function recordPayload(record: LogRecord): Uint8Array {
+  switch (record.type) {
+    case 'entry':
+      return encodeEntries([record.entry])
+    case 'truncate':
+    case 'reset':
+      return encodePosition(record.to)
+    case 'commit':
+      return encodePosition(record.position)
+    case 'member':
+      return encodePosition({ epoch: record.epoch, seq: asSeq(0) })
+    case 'other': {
+      const bytes = new Uint8Array(POSITION_BYTES + record.payload.length)
+      bytes.set(encodePosition(record.to))
+      bytes.set(record.payload, POSITION_BYTES)
+      return bytes
+    }
+    default:
+      return unreachable(record)
+  }
+}
+
+/** @throws {WalCorruptError} a type that no version has written. */
+export function* storedRecords({ type, payload: bytes, position }: WalRecord): Generator<StoredRecord, void> {
+  const nameEnd = 1 + (bytes[0] ?? 0)
+  const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
+  const payload = bytes.subarray(nameEnd)
+  if (type === RECORD_TYPE.entry) {
+    const { entries, unread } = decodeReadable(payload)
+    for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
+    if (unread === null) return
+    const { epoch, reason } = unread
+    const seq = unread.seq === NO_SEQ ? asSeq((entries.at(-1)?.seq ?? 0) + 1) : unread.seq
+    yield {
+      chain,
+      record: { type: 'entry', entry: emptyEntry(epoch, seq), unreadable: reason },
+      walPosition: position,
+    }
+    return
+  }
+  const record = decodeRecord(type, payload)
+  if (record === null)
+    throw new WalCorruptError('the log', position, `record ${position} has unknown type ${type}`)
+  yield { chain, record, walPosition: position }
+}
+
+function decodeRecord(type: number, payload: Uint8Array): LogRecord | null {
+  switch (type) {
+    case RECORD_TYPE.truncate:
+      return { type: 'truncate', to: decodePosition(payload) }
+    case RECORD_TYPE.reset:
+      return { type: 'reset', to: decodePosition(payload) }
+    case RECORD_TYPE.commit:
+      return { type: 'commit', position: decodePosition(payload) }
+    case RECORD_TYPE.member:
+      return { type: 'member', epoch: decodePosition(payload).epoch }
+    case RECORD_TYPE.other:
+      return { type: 'other', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
+    default:
+      return null
+  }
+}
+
+const POSITION_BYTES = 16
+const positionBytes = new Uint8Array(POSITION_BYTES)
+const positionView = new DataView(positionBytes.buffer)
+
+function encodePosition({ epoch, seq }: Position): Uint8Array {
+  positionView.setFloat64(0, epoch)
+  positionView.setFloat64(8, seq)
+  return positionBytes
+}
+
+function decodePosition(bytes: Uint8Array): Position {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  return { epoch: asEpoch(view.getFloat64(0)), seq: asSeq(view.getFloat64(8)) }
+}
