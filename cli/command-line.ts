@@ -5,7 +5,6 @@ import { writePrivately } from '../runtime/storage/private-files.ts'
 import { usageErrorOf } from './arguments.ts'
 import { complain } from './complain.ts'
 import { dropForeignVariables } from './environment.ts'
-import { layOutHelpOnlyWhenShown } from './help-text.ts'
 import { natsOptions, refuseNatsWithoutBroker } from './nats-options.ts'
 import { refuseNumbers } from './numbers.ts'
 import { endOnBrokenPipe } from './output.ts'
@@ -48,6 +47,5 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
       return complain(written ?? message, written === null ? error : undefined, usage)
     })
 
-  layOutHelpOnlyWhenShown(parser)
   await parser.parseAsync()
 }

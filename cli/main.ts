@@ -1,21 +1,15 @@
 #!/usr/bin/env node
-import { createRequire } from 'node:module'
-
-/** The commands of short-commands.ts. */
-const SHORT = ['get', 'put', 'delete', 'del', 'incr', 'cas', 'scan']
-/** The commands of process-commands.ts. */
-const PROCESSES = ['server', 'coordinator', 'manager']
+/**
+ * Starts the command of a cluster from the bundle, because loading its modules one by one would take most of
+ * its time. The other commands run unbundled: they find pages and workers beside their own modules.
+ */
+import { CLUSTER_COMMANDS, loaderOf } from './cluster-commands.ts'
 
 const first = process.argv[2] ?? ''
-const require = createRequire(import.meta.url)
-if (SHORT.includes(first)) require('./short-commands.cjs')
-else if (PROCESSES.includes(first)) await import(new URL('./process-commands.mjs', import.meta.url).href)
-else if (Object.hasOwn((await import('./operator-loaders.ts')).OPERATOR_LOADERS, first))
-  require('./operator-commands.cjs')
-else {
-  const [{ runCommandLine }, { commandsFor }] = await Promise.all([
-    import('./command-line.ts'),
-    import('./commands.ts'),
-  ])
+if (loaderOf(first, CLUSTER_COMMANDS) !== undefined) {
+  await import(new URL('../bundle/bundle-entry.js', import.meta.url).href)
+} else {
+  const { runCommandLine } = await import('./command-line.ts')
+  const { commandsFor } = await import('./commands.ts')
   await runCommandLine(await commandsFor(first))
 }

@@ -1,10 +1,10 @@
 /** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
-import { bytesText } from '../compare/number-text.ts'
 import { evenWeights } from '../coordinator/manager/weigh-slots.ts'
 import { slotOrderStep } from '../coordinator/manager-process/chain-orders.ts'
 import { isWanted } from '../protocol/cluster.ts'
 import { rangesText, rangesWithout, type SlotRange, sumOver } from '../protocol/slots.ts'
+import { bytesText } from '../runtime/number-text.ts'
 import { readClusterTree } from './cluster-tree.ts'
 import { say, table } from './output.ts'
 import { chainsUnderWay, checkSlotsMayMove } from './scale-chains.ts'

@@ -2,7 +2,7 @@
  * The findings of a comparison, in plain sentences. Every number and every conclusion comes from the data.
  */
 
-import { latencyText, microsText, rateText, timesText } from './number-text.ts'
+import { latencyText, microsText, rateText, timesText } from '../runtime/number-text.ts'
 import type { Point, Results } from './results.ts'
 import { medianOf } from './statistics.ts'
 import {

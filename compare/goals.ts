@@ -3,7 +3,7 @@
  * the machine decides the numbers themselves.
  */
 
-import { latencyText, microsText, rateText, timesText } from './number-text.ts'
+import { latencyText, microsText, rateText, timesText } from '../runtime/number-text.ts'
 import type { Point, ReadLevel, Results } from './results.ts'
 import {
   capital,

@@ -1,7 +1,7 @@
 /** Shows how a comparison goes: a bar in a terminal, else a line for each point. */
 import cliProgress from 'cli-progress'
+import { latencyText, rateText } from '../runtime/number-text.ts'
 import { durationText, planMs } from './estimate.ts'
-import { latencyText, rateText } from './number-text.ts'
 import type { Plan } from './plan.ts'
 import type { Point, Run } from './results.ts'
 import { loopText, type RunnerProgress } from './runner.ts'

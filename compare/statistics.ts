@@ -17,3 +17,9 @@ export function spreadOf(values: readonly number[]): Spread | null {
 
 /** The median; 0 where nothing was measured. */
 export const medianOf = (values: readonly number[]): number => spreadOf(values)?.median ?? 0
+
+export function spreadText(spread: Spread, text: (value: number) => string): string {
+  return spread.min === spread.max
+    ? text(spread.median)
+    : `${text(spread.median)} (${text(spread.min)} … ${text(spread.max)})`
+}

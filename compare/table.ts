@@ -1,8 +1,10 @@
 /** The end of a comparison, in a terminal. */
+
 import Table from 'cli-table3'
+import { bytesText, latencyText, microsText, rateText, timesText } from '../runtime/number-text.ts'
 import { type Goal, goals, goalsText } from './goals.ts'
-import { bytesText, latencyText, microsText, rateText, spreadText, timesText } from './number-text.ts'
 import type { Results } from './results.ts'
+import { spreadText } from './statistics.ts'
 import { advantage, type Contest, contests, contestTitle, memoryOf, oursIn, yardstickOf } from './summary.ts'
 
 /** One table for each condition of the headline, best first; then the goals. */

@@ -58,34 +58,11 @@ const options = {
 type Arguments = InferredOptionTypes<typeof options> & { readonly what: 'chain' | 'move' | 'raft' }
 
 const LIMIT_OPTIONS = ['depth', 'minutes', 'states', 'json', 'fault']
+const CHAIN_AND_MOVE_OPTIONS = ['members', 'writes', 'reads', 'crashes', 'hasty', 'every-order'] as const
 /** The options that describe the scope of each model. */
 const SCOPE_OPTIONS: Readonly<Record<Arguments['what'], readonly (keyof typeof options)[]>> = {
-  chain: [
-    'members',
-    'writes',
-    'reads',
-    'crashes',
-    'hasty',
-    'every-order',
-    'joins',
-    'turns',
-    'partitions',
-    'restarts',
-    'snapshots',
-    'holds',
-  ],
-  move: [
-    'members',
-    'writes',
-    'reads',
-    'crashes',
-    'hasty',
-    'every-order',
-    'targets',
-    'moves',
-    'retries',
-    'power-cuts',
-  ],
+  chain: [...CHAIN_AND_MOVE_OPTIONS, 'joins', 'turns', 'partitions', 'restarts', 'snapshots', 'holds'],
+  move: [...CHAIN_AND_MOVE_OPTIONS, 'targets', 'moves', 'retries', 'power-cuts'],
   raft: ['members', 'crashes', 'entries', 'campaigns', 'heartbeats', 'network'],
 }
 

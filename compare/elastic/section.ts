@@ -1,5 +1,5 @@
 /** The section of COMPARISON.md about growing clusters. It is measured and renewed apart from the rest. */
-import { countText, latencyText, rateText, timesText } from '../number-text.ts'
+import { countText, latencyText, rateText, timesText } from '../../runtime/number-text.ts'
 import { mdTable } from '../report/markdown.ts'
 import type { Machine } from '../results.ts'
 import { medianOf } from '../statistics.ts'

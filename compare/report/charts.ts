@@ -1,7 +1,7 @@
 /** Charts made from results: the same for the report and for the files of docs/. */
 
+import { bytesText, countText, latencyText, rateText, timesText } from '../../runtime/number-text.ts'
 import { writesBeside } from '../findings.ts'
-import { bytesText, countText, latencyText, rateText, timesText } from '../number-text.ts'
 import type { Experiment, Figure, Point, Results } from '../results.ts'
 import type { Spread } from '../statistics.ts'
 import {

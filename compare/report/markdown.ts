@@ -1,7 +1,8 @@
 /** A comparison as docs/COMPARISON.md and its pictures, which follow the reader's light or dark. */
+
+import { latencyText, rateText } from '../../runtime/number-text.ts'
 import { failurePoints, findings } from '../findings.ts'
 import { goals, goalsText } from '../goals.ts'
-import { latencyText, rateText } from '../number-text.ts'
 import type { Results } from '../results.ts'
 import { type Contest, contests, contestTitle, nameOf, OURS, pointsOf, rateMatrix } from '../summary.ts'
 import { contestHead, contestRows, GOAL_HEAD, goalRows } from '../table.ts'

@@ -1,7 +1,7 @@
 /** Shows what the protocols cost on paper, beside what was measured. */
 
+import { countText, latencyText, timesText } from '../../runtime/number-text.ts'
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
-import { countText, latencyText, timesText } from '../number-text.ts'
 import { type Costs, costs, OUTAGES, PROTOCOLS, type Protocol, slowFollower } from '../predictions.ts'
 import type { Point, Results } from '../results.ts'
 import {

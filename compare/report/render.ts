@@ -1,8 +1,9 @@
 /** Writes a comparison as one HTML page that needs nothing else: styles, drawings and data are inside. */
+
+import { latencyText } from '../../runtime/number-text.ts'
 import { escapeHtml, scriptJson } from '../../sim/checker/explain/text.ts'
 import { fillPage } from '../../sim/verdict-page/fill-page.ts'
 import { type Finding, findings } from '../findings.ts'
-import { latencyText } from '../number-text.ts'
 import type { Results } from '../results.ts'
 import { clientShareOf } from '../summary.ts'
 import { drawingStyle, lookOf } from './palette.ts'

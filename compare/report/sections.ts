@@ -1,11 +1,11 @@
 /** The sections that show what was measured, in the order of the report. */
 
+import { bytesText, countText, latencyText, microsText, rateText } from '../../runtime/number-text.ts'
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 import { failurePoints, pauseText, writesBeside } from '../findings.ts'
 import { goals, goalsText } from '../goals.ts'
-import { bytesText, countText, latencyText, microsText, rateText, spreadText } from '../number-text.ts'
 import type { Point, Results } from '../results.ts'
-import { medianOf, type Spread } from '../statistics.ts'
+import { medianOf, type Spread, spreadText } from '../statistics.ts'
 import {
   bytesOf,
   capital,

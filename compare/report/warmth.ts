@@ -1,5 +1,5 @@
 /** The tables that show how long each system was warmed, and what it did in its first minute. */
-import { latencyText, microsText, rateText } from '../number-text.ts'
+import { latencyText, microsText, rateText } from '../../runtime/number-text.ts'
 import type { Results } from '../results.ts'
 import { medianOf } from '../statistics.ts'
 import { nameOf, pointsOf } from '../summary.ts'

@@ -8,9 +8,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
-import { microsText, rateText, timesText } from '../../compare/number-text.ts'
 import { medianOf } from '../../compare/statistics.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
+import { microsText, rateText, timesText } from '../../runtime/number-text.ts'
 import { startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 
 const HOT_KEYS = 1000

@@ -1,4 +1,6 @@
 /** Commands are loaded when they are named. */
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { commandsFor } from '../../cli/commands.ts'
 
@@ -17,4 +19,22 @@ test('a command is loaded alone, by each of its names', async () => {
 
 test.each(['', '--help', '--config', 'stauts', 'toString'])('all are loaded for %j', async (first) => {
   expect(await wordsOf(first)).toEqual(await wordsOf('--version'))
+})
+
+/** Matches the path of an import of our own code, also one on demand. An import of types loads nothing. */
+const IMPORT = /(?:^(?:import|export) (?!type )[^'=]*|\bimport\(\s*)'(\.[^']+\.ts)'/gm
+
+test('`catenary server` and the other commands of a cluster load nothing of sim, compare or learn', () => {
+  const loaded = new Set(['cli/bundle-entry.ts'])
+  const forbidden: string[] = []
+  for (const file of loaded) {
+    const source = readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
+    for (const [, specifier = ''] of source.matchAll(IMPORT)) {
+      const imported = join(dirname(file), specifier)
+      if (/^(sim|compare|learn)\//.test(imported)) forbidden.push(`${file} imports ${imported}`)
+      else loaded.add(imported)
+    }
+  }
+  expect([...loaded].some((file) => file.startsWith('chain/'))).toBe(true)
+  expect(forbidden).toEqual([])
 })

@@ -1,5 +1,4 @@
 /** Numbers as people read them: three digits say all that a measurement knows. */
-import type { Spread } from './statistics.ts'
 
 export function rateText(perSecond: number): string {
   if (perSecond >= 1e6) return `${digits(perSecond / 1e6)}M/s`
@@ -21,12 +20,6 @@ export function microsText(us: number): string {
 /** `3.4×`. */
 export function timesText(ratio: number): string {
   return `${digits(ratio)}×`
-}
-
-export function spreadText(spread: Spread, text: (value: number) => string): string {
-  return spread.min === spread.max
-    ? text(spread.median)
-    : `${text(spread.median)} (${text(spread.min)} … ${text(spread.max)})`
 }
 
 /** Nothing where nothing was measured. */

@@ -1,0 +1,38 @@
+import type { CommandModule } from 'yargs'
+
+export type CommandLoaders = Readonly<Record<string, () => Promise<CommandModule>>>
+
+/** The commands that run, use or look after a cluster. They load nothing of sim/, compare/ or learn/. */
+export const CLUSTER_COMMANDS: CommandLoaders = {
+  coordinator: async () => (await import('./commands/coordinator.ts')).coordinatorCommand,
+  server: async () => (await import('./commands/server.ts')).serverCommand,
+  manager: async () => (await import('./commands/manager.ts')).managerCommand,
+  status: async () => (await import('./commands/status.ts')).statusCommand,
+  health: async () => (await import('./commands/health.ts')).healthCommand,
+  get: async () => (await import('./commands/get.ts')).getCommand,
+  put: async () => (await import('./commands/put.ts')).putCommand,
+  delete: async () => (await import('./commands/delete.ts')).deleteCommand,
+  incr: async () => (await import('./commands/incr.ts')).incrCommand,
+  cas: async () => (await import('./commands/cas.ts')).casCommand,
+  scan: async () => (await import('./commands/scan.ts')).scanCommand,
+  watch: async () => (await import('./commands/watch.ts')).watchCommand,
+  import: async () => (await import('./commands/import.ts')).importCommand,
+  export: async () => (await import('./commands/export.ts')).exportCommand,
+  backup: async () => (await import('./commands/backup.ts')).backupCommand,
+  restore: async () => (await import('./commands/restore.ts')).restoreCommand,
+  'nats-gateway': async () => (await import('./commands/nats-gateway.ts')).natsGatewayCommand,
+  chain: async () => (await import('./commands/chain.ts')).chainCommand,
+  scale: async () => (await import('./commands/scale.ts')).scaleCommand,
+  rebalance: async () => (await import('./commands/rebalance.ts')).rebalanceCommand,
+  settings: async () => (await import('./commands/settings.ts')).settingsCommand,
+  slots: async () => (await import('./commands/slots.ts')).slotsCommand,
+  znode: async () => (await import('./commands/znode.ts')).znodeCommand,
+  user: async () => (await import('./commands/user.ts')).userCommand,
+  secret: async () => (await import('./commands/secret.ts')).secretCommand,
+}
+
+/** Finds the loader of the command that has this name or alias. */
+export function loaderOf(word: string, loaders: CommandLoaders): CommandLoaders[string] | undefined {
+  const name = word === 'del' ? 'delete' : word
+  return Object.hasOwn(loaders, name) ? loaders[name] : undefined
+}
