@@ -12,7 +12,7 @@ import { relinkUpstream } from './link-upstream.ts'
 import { releaseParked, takeEarly } from './parking/parked.ts'
 import { abandonReads, forgetQuestion } from './read-path.ts'
 import { onRead } from './read-request.ts'
-import { isDamaged, unreadText } from './recovery/corruption.ts'
+import { isDamaged, unreadText } from './recovery/unreadable.ts'
 import { foreignKeys } from './slots/slot-target.ts'
 import {
   isHead,

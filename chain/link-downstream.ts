@@ -9,8 +9,8 @@ import { invariant } from '../protocol/invariants.ts'
 import { learnCommit } from './commit.ts'
 import type { Outbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
-import { hasGivenUp } from './recovery/corruption.ts'
 import { beginOutgoing, rewindOutgoing } from './recovery/snapshot-outgoing.ts'
+import { hasGivenUp } from './recovery/unreadable.ts'
 import { chainDurableOf, type DownstreamLink, isTail, type Replica, targetOf } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>

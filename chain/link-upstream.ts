@@ -9,9 +9,9 @@ import { invariant } from '../protocol/invariants.ts'
 import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
 import { answerHeldBarriers } from './read-path.ts'
-import { hasGivenUp, isDamaged } from './recovery/corruption.ts'
 import { persistRewrite } from './recovery/rewrite.ts'
 import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
+import { hasGivenUp, isDamaged } from './recovery/unreadable.ts'
 import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>

@@ -13,13 +13,13 @@ import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
 import type { Key, Seq, ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { delegate } from './client-caches/delegations.ts'
-import { pageOf, SKIPPED_MAX } from './commands/newest-page.ts'
 import { failure } from './commands/refusals.ts'
 import { learnCommit, recommit } from './commit.ts'
 import type { ClearedRead, Holder, Outbox } from './events.ts'
 import { awaitsVerdict, expiredOf, pageUpToExpired } from './expiry/expiry-reads.ts'
 import { answerCall } from './programs/programs.ts'
 import { type AllKeys, refuseUsed, UsedKeys } from './programs/undeclared-keys.ts'
+import { pageOf, SKIPPED_MAX } from './scans/newest-page.ts'
 import { type Answerable, areToCome, ownKeyCount, ownKeys, versionToRead } from './slots/slot-owner.ts'
 import { isHead, isLeaseValid, isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
 import type { StoredItem } from './store/clean-store.ts'
@@ -103,7 +103,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
 }
 
 /**
- * Checks the undeclared keys that a procedure has read. @returns whether its run is discarded: the read was
+ * Checks the undeclared keys that a program has read. @returns whether its run is discarded: the read was
  * refused, or waits and will run again.
  */
 function isDiscarded(replica: Replica, read: Answerable, all: AllKeys | null, out: Outbox): boolean {

@@ -31,7 +31,7 @@ import type { ClientRead, ClientRequest, Unread } from './events.ts'
 import { Verdicts } from './expiry/verdict-table.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
-import { noProcedures, type Procedures } from './programs/programs.ts'
+import { noPrograms, type ProgramRunner } from './programs/programs.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
@@ -235,7 +235,7 @@ export interface Replica {
    */
   readonly tailReadsOnly: boolean
   readonly store: CleanStore
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
   readonly log: Log
   readonly delegations: Delegations
   incarnation: Incarnation
@@ -315,7 +315,7 @@ export interface ReplicaOptions {
   /** Default: false. */
   readonly tailReadsOnly?: boolean
   /** Default: none. */
-  readonly procedures?: Procedures
+  readonly programRunner?: ProgramRunner
 }
 
 /**
@@ -329,7 +329,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     limits: checkLimits({ ...CHAIN_LIMITS, ...options.limits }),
     tailReadsOnly: options.tailReadsOnly ?? false,
     store: options.store,
-    procedures: options.procedures ?? noProcedures,
+    programRunner: options.programRunner ?? noPrograms,
     log: new Log(),
     delegations: new Delegations(),
     incarnation: options.incarnation,

@@ -34,9 +34,9 @@ import {
   takeBackQuestion,
 } from './read-path.ts'
 import { onClearedRead, onRead } from './read-request.ts'
-import { noteUnread } from './recovery/corruption.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
+import { noteUnread } from './recovery/unreadable.ts'
 import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten } from './slots/slot-reads.ts'
 import { keepSlots, tookOf } from './slots/slot-report.ts'
 import { answerHeldRequest, onSlotsRequest } from './slots/slot-source.ts'

@@ -20,16 +20,16 @@ import { type Entry, type Origin, resultBytes, type SessionChange, type Write } 
 import { asSeq, type Key, type Millis, type Seq, type SessionId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { tombstonesFor } from './collections/tombstones.ts'
-import { evaluate, type Ground } from './commands/evaluate.ts'
-import { newestPage, versionedOf } from './commands/newest-page.ts'
+import { type EvaluationContext, evaluate } from './commands/evaluate.ts'
 import { failure, refuseWriteFields } from './commands/refusals.ts'
 import { takeEntry } from './commit.ts'
 import type { ClientWrite, Outbox } from './events.ts'
 import { endsItsWork } from './leaving/leaving.ts'
 import type { ChainLimits } from './limits.ts'
 import { park, parkEarly } from './parking/parked.ts'
-import type { ProcedureOutcome, ProcedureState } from './programs/programs.ts'
+import type { ProgramOutcome, ProgramState } from './programs/programs.ts'
 import { type AllKeys, refuseUsed, UsedKeys } from './programs/undeclared-keys.ts'
+import { newestPage, versionedOf } from './scans/newest-page.ts'
 import { shareOf } from './sessions/quotas.ts'
 import { refuseOutOfOrder } from './sessions/write-order.ts'
 import { areToCome, refusedForSlots } from './slots/slot-owner.ts'
@@ -47,12 +47,12 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   const early = refuseOutOfOrder(replica, write.identity)
   if (early !== null) return out.reply(write.request, early)
   const seq = asSeq(replica.log.last + 1)
-  const ground = new HeadContext(replica, seq, write.identity !== null)
-  const outcome = evaluate(command, ground)
-  if (isDiscarded(replica, write, ground.undeclared?.all ?? null, out)) return
+  const context = new HeadContext(replica, seq, write.identity !== null)
+  const outcome = evaluate(command, context)
+  if (isDiscarded(replica, write, context.undeclared?.all ?? null, out)) return
   const full = write.identity === null ? null : refuseResult(replica, owner, write.identity, outcome.result)
   if (full !== null) return out.reply(write.request, full)
-  const writes = withExpiredKeys(outcome.writes, ground)
+  const writes = withExpiredKeys(outcome.writes, context)
   const sessions = command.type === 'open-session' ? openingOf(owner) : null
   const origin = write.identity === null ? null : originOf(write.identity, outcome.result)
   appendAtHead(replica, { origin, writes, sessions }, out)
@@ -60,7 +60,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   replica.counters.writes++
 }
 
-/** Checks the undeclared keys that a procedure has used. @returns whether the write was refused, or waits. */
+/** Checks the undeclared keys that a program has used. @returns whether the write was refused, or waits. */
 function isDiscarded(replica: Replica, write: ClientWrite, all: AllKeys | null, out: Outbox): boolean {
   if (all === null) return false
   const refusal = refuseUsed(all, replica, areToCome(replica, all.keys))
@@ -262,7 +262,7 @@ export function newestOf(replica: Replica, key: Key): Versioned | null {
 }
 
 /** The state that the head evaluates a command against. */
-class HeadContext implements Ground, ProcedureState {
+class HeadContext implements EvaluationContext, ProgramState {
   readonly session: Seq
   readonly seq: Seq
   readonly keepsResult: boolean
@@ -300,9 +300,9 @@ class HeadContext implements Ground, ProcedureState {
     return newestPage(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
   }
 
-  call(call: Call): ProcedureOutcome {
+  call(call: Call): ProgramOutcome {
     this.undeclared = new UsedKeys(call, this.#replica.config)
-    return this.#replica.procedures(call, this)
+    return this.#replica.programRunner(call, this)
   }
 }
 

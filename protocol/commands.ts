@@ -79,7 +79,7 @@ export type WriteCommand =
       readonly writes: readonly Mutation[]
     }
   /**
-   * Runs a procedure on the newest versions, in one iteration of the head. Its changes are one entry, and its
+   * Runs a program on the newest versions, in one iteration of the head. Its changes are one entry, and its
    * reply is the value of the only read in the `read-back` that answers it.
    */
   | Call
@@ -91,14 +91,14 @@ export type WriteCommand =
   | { readonly type: 'settle' }
 
 /**
- * A procedure, such as a command of Redis, which the replicas' host understands and the chain does not. Its
+ * A program, such as a command of Redis, which the replicas' host understands and the chain does not. Its
  * `keys` are those that it declares: it may read and change them and what belongs to them. Other keys are
  * checked when it uses them.
  */
 export interface Call {
   readonly type: 'call'
   readonly keys: readonly Key[]
-  readonly procedure: Uint8Array
+  readonly payload: Uint8Array
   /**
    * The rights of whoever has sent the call, for keys that it does not declare. They never travel: the server
    * that receives the call sets them.
@@ -136,7 +136,7 @@ export type ReadCommand =
       readonly lastMove?: number
     }
   /**
-   * Runs a procedure that changes nothing, at one commit point. It is a strong read, whatever consistency is
+   * Runs a program that changes nothing, at one commit point. It is a strong read, whatever consistency is
    * asked for. Its reply is the only value that comes back.
    */
   | Call

@@ -81,7 +81,7 @@ export function bytesOfCommand(command: WriteCommand | ReadCommand | ChangesComm
     case 'get':
       return bytesOfKeys(command.keys)
     case 'call':
-      return bytesOfKeys(command.keys) + command.procedure.length
+      return bytesOfKeys(command.keys) + command.payload.length
     case 'changes':
       return command.prefix.length
     case 'scan':

@@ -1,5 +1,5 @@
 /**
- * Programs: commands of Redis as procedures of a chain. They travel as the requests that clients of Redis
+ * Programs: batches of Redis commands that a chain runs atomically. They travel as the requests that clients of Redis
  * send, and are answered by the replies that those clients get.
  */
 import { type Grant, ROLES } from './access.ts'
@@ -41,7 +41,7 @@ export interface ProgramMode {
 const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 0b10000]
 
 /**
- * Makes a procedure of requests.
+ * Makes the call of a program from its requests.
  *
  * @param options.keys - all that they declare. They must belong to one chain.
  * @param options.grants - the rights of the user for whom a Redis listener asks. Absent: there is no such
@@ -70,7 +70,7 @@ export function encodeProgram(
       writer.byte(ROLES.indexOf(role))
       writer.key(prefix)
     })
-  return { type: 'call', keys, procedure: writer.end() }
+  return { type: 'call', keys, payload: writer.end() }
 }
 
 function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: Arguments): void {
@@ -185,7 +185,7 @@ function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Arr
 
 export const effectsIn = (answer: Uint8Array): ProgramEffects => divided(answer)
 
-/** Finds the answer to a program in the result of its procedure. The store has not refused it. */
+/** Finds the answer to a program in the result of its call. The store has not refused it. */
 export const programAnswerOf = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeAnswer(answerBytesOf(result))
 

@@ -1,10 +1,10 @@
 /**
- * Commands of Redis as procedures of a chain. A program that writes runs at the head, in
+ * Commands of Redis as programs of a chain. A program that writes runs at the head, in
  * one piece and on the newest versions; one that only reads runs at any replica, at one commit point.
  * Programs travel as the requests that clients sent.
  */
 
-import type { ProcedureOutcome, ProcedureState, Procedures } from '../chain/programs/programs.ts'
+import type { ProgramOutcome, ProgramRunner, ProgramState } from '../chain/programs/programs.ts'
 import { ANYBODY, type Grant, type Principal } from '../protocol/access.ts'
 import { CodecError, FieldReader } from '../protocol/codec/fields.ts'
 import type { Call } from '../protocol/commands.ts'
@@ -52,7 +52,7 @@ interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'
 const NOTHING_WATCHED: Watched = new Map()
 
 /**
- * A procedure made of requests, whose keys must all belong to one chain. It is only encoded if it travels: a
+ * A program made of requests, whose keys must all belong to one chain. It is only encoded if it travels: a
  * replica of this process runs it as it is. The requests must stay as they are until then.
  */
 export class Program implements Call {
@@ -76,10 +76,10 @@ export class Program implements Call {
     this.watched = watched ?? NOTHING_WATCHED
   }
 
-  get procedure(): Uint8Array {
+  get payload(): Uint8Array {
     const { keys, mode, watched, user } = this
     const requests = this.requests.map(({ args }) => args)
-    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).procedure
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).payload
   }
 }
 
@@ -128,13 +128,13 @@ function readRequest(reader: FieldReader): Request {
 }
 
 /** Makes the function with which the replicas of a server run programs. */
-export const proceduresOf =
-  (host: ProgramHost): Procedures =>
+export const programRunnerOf =
+  (host: ProgramHost): ProgramRunner =>
   (call, state) =>
     runProgram(call, state, host)
 
 /** Runs a program. Unless the store fails, what the program throws is its answer, and it changes nothing. */
-export function runProgram(call: Call, state: ProcedureState, host: ProgramHost): ProcedureOutcome {
+export function runProgram(call: Call, state: ProgramState, host: ProgramHost): ProgramOutcome {
   try {
     const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
@@ -163,7 +163,7 @@ const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member:
 function reachOf(
   call: Call,
   { user, mode: { isOfProxy = false } }: Omit<Program, keyof Call>,
-  { undeclared }: ProcedureState,
+  { undeclared }: ProgramState,
 ): Reach | null {
   const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
   if (!sender || undeclared === undefined) return null
@@ -181,9 +181,9 @@ const PROGRAM_LIMITS = {
 const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
 /** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
-function decodeProgram({ keys, procedure }: Call, state: ProcedureState): Omit<Program, keyof Call> {
-  if (procedure.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
-  const reader = new FieldReader(procedure)
+function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Program, keyof Call> {
+  if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
+  const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
   const mode = readMode(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
@@ -226,10 +226,10 @@ const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
 /** @throws {ReplyError} the program as a whole is refused. */
 function runRequests(
   { requests, mode, user }: Omit<Program, keyof Call>,
-  state: ProcedureState,
+  state: ProgramState,
   host: ProgramHost,
   reach: Reach | null,
-): ProcedureOutcome {
+): ProgramOutcome {
   // A client can send a program as a write although it only reads. Its reply is then part of the entry.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)

@@ -1,4 +1,4 @@
-import type { ProcedureState } from '../chain/programs/programs.ts'
+import type { ProgramState } from '../chain/programs/programs.ts'
 import type { Principal } from '../protocol/access.ts'
 import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'
@@ -62,7 +62,7 @@ type Item = Versioned & { readonly key: Key }
 
 /** The keys as a program sees them: the state that it runs on, with the changes that it has made so far. */
 export class Space {
-  readonly #state: ProcedureState
+  readonly #state: ProgramState
   readonly #seed: number
   readonly #host: ProgramHost | null
   /**
@@ -87,12 +87,7 @@ export class Space {
   #clock: PieceClock | null = null
 
   /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
-  constructor(
-    state: ProcedureState,
-    seed = 0,
-    user: Principal | null = null,
-    host: ProgramHost | null = null,
-  ) {
+  constructor(state: ProgramState, seed = 0, user: Principal | null = null, host: ProgramHost | null = null) {
     this.#host = host
     this.#state = state
     this.#seed = seed

@@ -1,5 +1,5 @@
 import type { ChainLimits } from '../chain/limits.ts'
-import type { Procedures } from '../chain/programs/programs.ts'
+import type { ProgramRunner } from '../chain/programs/programs.ts'
 import { hasFixedMembers, type ReplicaReport, type Replication } from '../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
@@ -16,7 +16,7 @@ export interface DataServerOptions {
   readonly makeHost?: MakeHost
   readonly limits?: Partial<ChainLimits>
   /** Default: none. */
-  readonly procedures?: Procedures
+  readonly programRunner?: ProgramRunner
   /** Interval of retries, heartbeats and expiry. Default: 105; 25 for a quorum, which counts in ticks. */
   readonly tickMs?: number
   /** Whether ticks are rarer while nothing is to do. Default: true. */

@@ -6,7 +6,7 @@
  */
 
 import { CHAIN_LIMITS } from '../chain/limits.ts'
-import { noProcedures } from '../chain/programs/programs.ts'
+import { noPrograms } from '../chain/programs/programs.ts'
 import type { Replica } from '../chain/state.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import { type Addressee, addressed, type ChainConfig } from '../protocol/chain-config.ts'
@@ -217,7 +217,7 @@ export class DataServer {
       incarnation: this.#incarnation,
       store: new DeferredStore(opened),
       limits: this.#options.limits ?? {},
-      procedures: this.#options.procedures ?? noProcedures,
+      programRunner: this.#options.programRunner ?? noPrograms,
       server: this.#parts,
     })
     this.#replicas.add(hosted)

@@ -71,7 +71,7 @@ interface SimClusterOptions {
   readonly makeHost?: MakeSimHost
   /** Makes replicas that break a rule, in each chain. */
   readonly makeReplica?: MakeSimHost
-  /** Makes further parts of each data server. Their procedures replace those of the native clients. */
+  /** Makes further parts of each data server. Their programs replace those of the native clients. */
   readonly extend?: (site: SimSite) => ServerExtension
   /**
    * Is told each broken promise that the observer sees, and nothing stops: for runs that are made to show
@@ -293,7 +293,7 @@ export class SimCluster extends World {
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
       edgeShare,
       committed: this.#options.slotsStay === false ? null : this.#committed,
-      procedures: this.#options.extend === undefined,
+      programs: this.#options.extend === undefined,
       caches,
     })
   }

@@ -272,7 +272,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
-  // This client needs the procedures that Redis programs replace. Redis clients set times to live themselves.
+  // This client needs the simulator's programs, which those of Redis replace. Redis clients set times to live themselves.
   const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()

@@ -13,7 +13,7 @@ import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protoco
 import { unreachable } from '../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
-import type { ProcedureOutcome } from '../programs/programs.ts'
+import type { ProgramOutcome } from '../programs/programs.ts'
 import { refuseMutations } from './refusals.ts'
 
 /** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
@@ -23,7 +23,7 @@ export interface Outcome {
 }
 
 /** The state that evaluation may read. */
-export interface Ground {
+export interface EvaluationContext {
   /** Newest version, dirty or not; null where absent, deleted or expired. */
   newest(key: Key): Versioned | null
   /** The version of what the entry will write: its seq, unless the chain has a shift (see `Entry`). */
@@ -35,8 +35,8 @@ export interface Ground {
   readonly limits: ChainLimits
   /** Whether the entry will hold the result, because the client may ask for it again. */
   readonly keepsResult: boolean
-  /** Runs a procedure on this state. */
-  call(call: Call): ProcedureOutcome
+  /** Runs a program on this state. */
+  call(call: Call): ProgramOutcome
 }
 
 const NEVER = asMillis(0)
@@ -45,44 +45,44 @@ const NEVER = asMillis(0)
  * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
  * version.
  */
-export function evaluate(command: WriteCommand, ground: Ground): Outcome {
+export function evaluate(command: WriteCommand, context: EvaluationContext): Outcome {
   switch (command.type) {
     case 'open-session':
-      return { writes: [], result: written(ground.session ?? ground.seq) }
+      return { writes: [], result: written(context.session ?? context.seq) }
     case 'settle':
       return refused('WRONG_CHAIN', 'this request never took effect here, and never will')
     case 'put':
     case 'delete':
-      return conditional(command, command.condition, ground)
+      return conditional(command, command.condition, context)
     case 'append':
     case 'prepend':
-      return refuseCollection(command, ground) ?? concatenated(command, ground)
+      return refuseCollection(command, context) ?? concatenated(command, context)
     case 'increment':
-      return refuseCollection(command, ground) ?? incremented(command.key, command.by, ground)
+      return refuseCollection(command, context) ?? incremented(command.key, command.by, context)
     case 'get-and-set': {
-      const refusal = refuseCollection(command, ground)
+      const refusal = refuseCollection(command, context)
       if (refusal !== null) return refusal
-      const old = ground.newest(command.key)
+      const old = context.newest(command.key)
       return {
-        writes: [storing(command, command.expiry, old, ground)],
-        result: { type: 'read-back', applied: true, version: ground.seq, reads: [old] },
+        writes: [storing(command, command.expiry, old, context)],
+        result: { type: 'read-back', applied: true, version: context.seq, reads: [old] },
       }
     }
     case 'expire':
     case 'expire-in': {
-      const old = ground.newest(command.key)
+      const old = context.newest(command.key)
       if (old === null) return { writes: [], result: { type: 'unmatched', current: null } }
       const expiry: Expiry =
         command.type === 'expire'
           ? { type: 'set', atWallMs: command.atWallMs }
           : { type: 'span', ms: command.ms }
-      const write = storing({ key: command.key, value: old.value }, expiry, old, ground)
-      return { writes: [write], result: written(ground.seq) }
+      const write = storing({ key: command.key, value: old.value }, expiry, old, context)
+      return { writes: [write], result: written(context.seq) }
     }
     case 'transaction':
-      return transaction(command, ground)
+      return transaction(command, context)
     case 'call':
-      return called(command, ground)
+      return called(command, context)
     default:
       return unreachable(command)
   }
@@ -94,8 +94,11 @@ const refused = (code: (WriteResult & { type: 'refused' })['code'], message: str
 })
 
 /** Refuses a command that needs a plain value, where the key holds a collection. */
-function refuseCollection({ type, key }: { type: string; key: Key }, ground: Ground): Outcome | null {
-  const value = ground.newest(key)?.value
+function refuseCollection(
+  { type, key }: { type: string; key: Key },
+  context: EvaluationContext,
+): Outcome | null {
+  const value = context.newest(key)?.value
   const root = value === undefined ? null : rootOf(value)
   return root === null ? null : refused('WRONG_TYPE', `${type}: the key holds a ${root.type}`)
 }
@@ -106,21 +109,21 @@ const written = (version: Seq, number: number | null = null): WriteResult => ({
   number,
 })
 
-function conditional(command: Mutation, condition: Condition | null, ground: Ground): Outcome {
+function conditional(command: Mutation, condition: Condition | null, context: EvaluationContext): Outcome {
   if (condition !== null) {
-    const current = ground.newest(command.key)
+    const current = context.newest(command.key)
     if (!holds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
   }
   // Deleting what is absent writes nothing; the empty entry only proves that it was absent.
-  if (command.type === 'delete' && ground.newest(command.key) === null)
+  if (command.type === 'delete' && context.newest(command.key) === null)
     return { writes: [], result: written(NO_SEQ) }
-  return { writes: [writeOf(command, ground)], result: written(ground.seq) }
+  return { writes: [writeOf(command, context)], result: written(context.seq) }
 }
 
-function writeOf(mutation: Mutation, ground: Ground): Write {
+function writeOf(mutation: Mutation, context: EvaluationContext): Write {
   if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER }
-  const old = mutation.expiry.type === 'keep' ? ground.newest(mutation.key) : null
-  return storing(mutation, mutation.expiry, old, ground)
+  const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
+  return storing(mutation, mutation.expiry, old, context)
 }
 
 /**
@@ -131,7 +134,7 @@ function storing(
   { key, value }: Pick<Write, 'key' | 'value'>,
   expiry: Expiry,
   old: Versioned | null,
-  { wallMs }: Ground,
+  { wallMs }: EvaluationContext,
 ): Write {
   const expiresAtWallMs = expiryOf(expiry, old, wallMs)
   const isPast = expiresAtWallMs !== NEVER && expiresAtWallMs <= wallMs
@@ -169,13 +172,13 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 function concatenated(
   command: { type: 'append' | 'prepend'; key: Key; value: Uint8Array },
-  ground: Ground,
+  context: EvaluationContext,
 ): Outcome {
-  const old = ground.newest(command.key)
+  const old = context.newest(command.key)
   const before = old?.value ?? new Uint8Array(0)
   const length = before.length + command.value.length
-  if (length > ground.limits.valueBytesMax) {
-    const message = `${command.type}: the value would have ${length} bytes; the limit is ${ground.limits.valueBytesMax}`
+  if (length > context.limits.valueBytesMax) {
+    const message = `${command.type}: the value would have ${length} bytes; the limit is ${context.limits.valueBytesMax}`
     return refused('TOO_LARGE', message)
   }
   const value = new Uint8Array(length)
@@ -184,7 +187,7 @@ function concatenated(
   value.set(second, first.length)
   if (isRoot(value)) return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
   const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
-  return { writes: [write], result: written(ground.seq, length) }
+  return { writes: [write], result: written(context.seq, length) }
 }
 
 /** A decimal integer exactly as this program writes it; NaN for anything else. */
@@ -203,8 +206,8 @@ function digitsOf(integer: number): Uint8Array {
   return digits
 }
 
-function incremented(key: Key, by: number, ground: Ground): Outcome {
-  const old = ground.newest(key)
+function incremented(key: Key, by: number, context: EvaluationContext): Outcome {
+  const old = context.newest(key)
   const number = old === null ? 0 : integerOf(old.value)
   const sum = number + by
   if (!Number.isSafeInteger(number) || !Number.isSafeInteger(sum)) {
@@ -212,54 +215,57 @@ function incremented(key: Key, by: number, ground: Ground): Outcome {
     return refused('NOT_A_NUMBER', message)
   }
   const write = { key, value: digitsOf(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
-  return { writes: [write], result: written(ground.seq, sum) }
+  return { writes: [write], result: written(context.seq, sum) }
 }
 
 /** Compares, reads and writes as one entry, in this order (Sinfonia's mini-transaction; CRAQ §4.1). */
-function transaction(command: Extract<WriteCommand, { type: 'transaction' }>, ground: Ground): Outcome {
+function transaction(
+  command: Extract<WriteCommand, { type: 'transaction' }>,
+  context: EvaluationContext,
+): Outcome {
   const reads: (Versioned | null)[] = []
   let bytes = 0
   for (const key of command.reads) {
-    const read = ground.newest(key)
+    const read = context.newest(key)
     bytes += read?.value.length ?? 0
     // The answer travels down the chain in the entry, and must fit into a frame there.
-    if (bytes > ground.limits.valueBytesMax) {
-      const message = `transaction: the values that it reads have more than ${ground.limits.valueBytesMax} bytes together; read fewer keys`
+    if (bytes > context.limits.valueBytesMax) {
+      const message = `transaction: the values that it reads have more than ${context.limits.valueBytesMax} bytes together; read fewer keys`
       return refused('TOO_LARGE', message)
     }
     reads.push(read)
   }
-  const applied = command.compares.every(({ key, condition }) => holds(condition, ground.newest(key)))
+  const applied = command.compares.every(({ key, condition }) => holds(condition, context.newest(key)))
   if (!applied || command.writes.length === 0) {
-    return { writes: [], result: { type: 'read-back', applied, version: ground.seq, reads } }
+    return { writes: [], result: { type: 'read-back', applied, version: context.seq, reads } }
   }
-  const writes = writesOf(command.writes, ground)
-  return { writes, result: { type: 'read-back', applied, version: ground.seq, reads } }
+  const writes = writesOf(command.writes, context)
+  return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }
 }
 
 /** If several mutations name one key, the last one counts, because an entry holds a key once. */
-function writesOf(mutations: readonly Mutation[], ground: Ground): Write[] {
-  if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, ground))
-  return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, ground)])).values()]
+function writesOf(mutations: readonly Mutation[], context: EvaluationContext): Write[] {
+  if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, context))
+  return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, context)])).values()]
 }
 
-/** Room in the reply of a procedure for what surrounds the largest value, as in the reply of GETSET. */
+/** Room in the reply of a program for what surrounds the largest value, as in the reply of GETSET. */
 const AROUND_VALUE_BYTES = 16 * 1024
 
-/** Makes the changes of a procedure one entry, if it can hold them. */
-function called(call: Call, ground: Ground): Outcome {
-  const { writes, reply } = ground.call(call)
-  const refusal = refuseMutations(writes, ground.limits)
-  const replyBytesMax = ground.keepsResult
-    ? ground.limits.valueBytesMax + AROUND_VALUE_BYTES
-    : ground.limits.readBytesMax
+/** Makes the changes of a program one entry, if it can hold them. */
+function called(call: Call, context: EvaluationContext): Outcome {
+  const { writes, reply } = context.call(call)
+  const refusal = refuseMutations(writes, context.limits)
+  const replyBytesMax = context.keepsResult
+    ? context.limits.valueBytesMax + AROUND_VALUE_BYTES
+    : context.limits.readBytesMax
   if (refusal !== null || reply.length > replyBytesMax) {
     const message = refusal?.message ?? `the reply has ${reply.length} bytes; the limit is ${replyBytesMax}`
     return refused('TOO_LARGE', message)
   }
-  const answer = { value: reply, version: ground.seq, expiresAtWallMs: NEVER }
+  const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER }
   return {
-    writes: writesOf(writes, ground),
-    result: { type: 'read-back', applied: true, version: ground.seq, reads: [answer] },
+    writes: writesOf(writes, context),
+    result: { type: 'read-back', applied: true, version: context.seq, reads: [answer] },
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Procedures: commands that the chain does not know itself, such as those of Redis. The host of a replica
- * gives a function that runs them. A procedure that writes runs once, at the head; only its changes travel
+ * Programs: commands that the chain does not know itself, such as those of Redis. The host of a replica
+ * gives a function that runs them. A program that writes runs once, at the head; only its changes travel
  * down the chain. One that reads runs at any replica, at one commit point.
  */
 import {
@@ -16,7 +16,7 @@ import { failure } from '../commands/refusals.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
-/** Lets a procedure use keys that its call does not declare (`undeclared-keys.ts`). */
+/** Lets a program use keys that its call does not declare (`undeclared-keys.ts`). */
 export interface UndeclaredKeys {
   /** Whether this chain has all slots. */
   readonly isOnlyChain: boolean
@@ -25,7 +25,7 @@ export interface UndeclaredKeys {
 }
 
 /** The keys as they all stand at one moment. */
-export interface ProcedureState {
+export interface ProgramState {
   /** Returns the version of a key; null where it is absent, deleted or expired. */
   newest(key: Key): Versioned | null
   /**
@@ -33,41 +33,41 @@ export interface ProcedureState {
    * It is meant for the parts of collections, which have no expiry of their own.
    */
   newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[]
-  /** The version of what the procedure writes. No other procedure has the same. */
+  /** The version of what the program writes. No other program has the same. */
   readonly seq: Seq
   readonly wallMs: Millis
-  /** Whether other replicas run the procedure, too. Then only this state may decide its outcome. */
+  /** Whether other replicas run the program, too. Then only this state may decide its outcome. */
   readonly isRepeated?: true
-  /** Absent: the procedure may use its declared keys alone. */
+  /** Absent: the program may use its declared keys alone. */
   readonly undeclared?: UndeclaredKeys | undefined
 }
 
-export interface ProcedureOutcome {
+export interface ProgramOutcome {
   readonly writes: readonly Mutation[]
   readonly reply: Uint8Array
 }
 
 /**
- * Runs a procedure. It must not throw. With `isRepeated` it must depend on its arguments alone: replicas of
+ * Runs a program. It must not throw. With `isRepeated` it must depend on its arguments alone: replicas of
  * a quorum all run it, and have to agree.
  */
-export type Procedures = (call: Call, state: ProcedureState) => ProcedureOutcome
+export type ProgramRunner = (call: Call, state: ProgramState) => ProgramOutcome
 
-const NOTHING: ProcedureOutcome = { writes: [], reply: new Uint8Array(0) }
+const NOTHING: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
 
-/** Answers every procedure with an empty reply. A replica whose host knows none has this. */
-export const noProcedures = (): ProcedureOutcome => NOTHING
+/** Answers every program with an empty reply. A replica whose host knows none has this. */
+export const noPrograms = (): ProgramOutcome => NOTHING
 
 /**
- * Answers a read with the reply of a procedure, which runs on the clean store as it stands at `at`.
+ * Answers a read with the reply of a program, which runs on the clean store as it stands at `at`.
  *
- * @param onExpired - hears of each item that the procedure has seen although it is past its time.
+ * @param onExpired - hears of each item that the program has seen although it is past its time.
  */
 export function answerCall(
   call: Call,
   on: {
     readonly store: CleanStore
-    readonly procedures: Procedures
+    readonly programRunner: ProgramRunner
     readonly wallMs: Millis
     readonly limits: ChainLimits
   },
@@ -76,7 +76,7 @@ export function answerCall(
   onExpired?: (item: StoredItem) => void,
 ): ReadResult | Failure {
   const { store, wallMs, limits } = on
-  const { writes, reply } = on.procedures(call, {
+  const { writes, reply } = on.programRunner(call, {
     newest: (key) => {
       const found = store.get(key)
       if (found !== null && isExpired(found, wallMs)) onExpired?.({ key, ...found })
@@ -87,7 +87,7 @@ export function answerCall(
     wallMs,
     undeclared,
   })
-  if (writes.length > 0) return failure('BAD_ARGUMENT', 'this procedure changes keys: send it as a write')
+  if (writes.length > 0) return failure('BAD_ARGUMENT', 'this program changes keys: send it as a write')
   if (reply.length > limits.readBytesMax)
     return failure('TOO_LARGE', `the reply has ${reply.length} bytes; the limit is ${limits.readBytesMax}`)
   const value = { value: reply, version: at, expiresAtWallMs: asMillis(0) }

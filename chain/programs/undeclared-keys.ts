@@ -1,5 +1,5 @@
 /**
- * Keys that a procedure uses although its call does not declare them, as scripts do (ARCHITECTURE §3.2). They
+ * Keys that a program uses although its call does not declare them, as scripts do (ARCHITECTURE §3.2). They
  * are only known after the run. So the replica checks them then, as it has checked the declared keys before.
  * If the request would have been refused or would have waited, the run is discarded. That is safe, because a
  * run changes nothing by itself: the head has not made an entry yet, and nobody has seen the reply.

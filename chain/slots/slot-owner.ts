@@ -65,7 +65,7 @@ export const versionGiven = (replica: Replica): Seq =>
 /**
  * Answers a request if this chain does not own all of its slots, or gives some of them up.
  *
- * @param command - names the keys. After the run of a procedure, these are all that it has used.
+ * @param command - names the keys. After the run of a program, these are all that it has used.
  * @returns whether the request was taken: it was refused, or waits for the next configuration.
  */
 export function refusedForSlots(

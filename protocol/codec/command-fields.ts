@@ -158,15 +158,15 @@ export function readConsistency(reader: FieldReader): Consistency {
   }
 }
 
-export function writeCall(to: FieldWriter, { keys, procedure }: Call): void {
+export function writeCall(to: FieldWriter, { keys, payload }: Call): void {
   to.list(keys, writeKey)
-  to.bytes(procedure)
+  to.bytes(payload)
 }
 
 export const readCall = (reader: FieldReader): Call => ({
   type: 'call',
   keys: reader.list(readKey),
-  procedure: reader.bytes(),
+  payload: reader.bytes(),
 })
 
 export function writeWriteCommand(to: FieldWriter, command: WriteCommand): void {

@@ -1,8 +1,8 @@
 import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /**
- * Applies committed commands in their order. Every member runs the procedures of clients, and one message of
- * the leader can commit hundreds of them. So procedures wait for the scheduler, and all that follows with
+ * Applies committed commands in their order. Every member runs the programs of clients, and one message of
+ * the leader can commit hundreds of them. So programs wait for the scheduler, and all that follows with
  * them. Otherwise the member would miss its heartbeats.
  */
 export class CommittedWork {

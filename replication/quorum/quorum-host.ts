@@ -8,7 +8,7 @@ import { failure, refuseWriteFields } from '../../chain/commands/refusals.ts'
 import type { ReplicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
-import type { Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
@@ -60,7 +60,7 @@ type WriteEvent = Extract<ReplicaEvent, { type: 'write' }>
 
 export class QuorumHost extends OutboxHost {
   readonly limits: ChainLimits
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
   readonly committed = new CommittedWork(this.server.scheduler)
   readonly #self: MemberId
   readonly #rng: Rng
@@ -93,7 +93,7 @@ export class QuorumHost extends OutboxHost {
     this.#rng = options.rng
     this.#withLease = options.lease
     this.limits = checkLimits({ ...CHAIN_LIMITS, ...options.limits })
-    this.procedures = options.procedures
+    this.programRunner = options.programRunner
     this.#reads = new QuorumReads({ quorumHost: this, limits: this.limits })
     this.#snapshots = new StoreSnapshots(this.store, () => this.raft?.log.base.lastIndex ?? 0)
     this.#log = new QuorumLog({

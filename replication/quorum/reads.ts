@@ -5,12 +5,12 @@
  * at one applied index.
  */
 
-import { pageOf } from '../../chain/commands/newest-page.ts'
 import { failure, refuseReadFields } from '../../chain/commands/refusals.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { answerCall, type Procedures } from '../../chain/programs/programs.ts'
+import { answerCall, type ProgramRunner } from '../../chain/programs/programs.ts'
 import { refuseUsed, UsedKeys } from '../../chain/programs/undeclared-keys.ts'
+import { pageOf } from '../../chain/scans/newest-page.ts'
 import type { ReadId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -27,7 +27,7 @@ interface ReadingHost {
   readonly committed: { readonly count: number }
   readonly limits: ChainLimits
   readonly config: ChainConfig | null
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
   readonly nowMs: Millis
   readonly wallMs: Millis
   readonly leaseUntilMs: number

@@ -8,7 +8,7 @@ import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { failure } from '../../chain/commands/refusals.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProcedureState, Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
 import { shareOf } from '../../chain/sessions/quotas.ts'
 import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
@@ -23,7 +23,7 @@ import type { QuorumCommand } from './commands.ts'
 /** What decides about the effect of a command besides the state. */
 interface Rules {
   readonly limits: ChainLimits
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
 }
 
 /** `answer` is for the client; null if there is none. */
@@ -87,14 +87,14 @@ function appliedWrite(
   store: CleanStore,
   at: Position,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
-  { limits, procedures }: Rules,
+  { limits, programRunner }: Rules,
 ): Applied {
   const opens = command.type === 'open-session'
   const refusal = opens ? refuseSession(store, owner, limits) : null
   const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
   if (known !== null) return { entry: emptyEntry(at), answer: known }
   const expired = new Set<Key>()
-  const state: ProcedureState = {
+  const state: ProgramState = {
     isRepeated: true,
     newest: (key) => {
       const newest = store.get(key)
@@ -109,7 +109,7 @@ function appliedWrite(
   const { writes, result } = evaluate(command, {
     limits,
     keepsResult: identity !== null,
-    call: (call) => procedures(call, state),
+    call: (call) => programRunner(call, state),
     ...state,
   })
   for (const { key } of writes) expired.delete(key)

@@ -62,7 +62,7 @@ function waitingUser(principal: Principal, message: ClientMessage): WaitingUser 
   }
 }
 
-/** Tells a procedure the rights of its sender. They decide about keys that its call does not declare. */
+/** Tells a program the rights of its sender. They decide about keys that its call does not declare. */
 const sentBy = <Command extends ReadCommand | WriteCommand>(
   { grants }: Principal,
   command: Command,

@@ -4,10 +4,10 @@ import { type ReplicaStatus, replicaStatus } from '../../chain/configuration.ts'
 import type { DeferredEvent, Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { Procedures } from '../../chain/programs/programs.ts'
-import { isDamaged } from '../../chain/recovery/corruption.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import { bytesOnWay } from '../../chain/recovery/snapshot-outgoing.ts'
+import { isDamaged } from '../../chain/recovery/unreadable.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { Addressee, ChainConfig } from '../../protocol/chain-config.ts'
@@ -111,7 +111,7 @@ export interface HostOptions {
   readonly incarnation: Incarnation
   readonly store: DeferredStore
   readonly limits: Partial<ChainLimits>
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
   readonly server: HostServer
 }
 

@@ -12,7 +12,7 @@ import { checkNodeName } from '../../protocol/transport.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { openRedisListener, type NodeListener as RedisListener } from '../../redis/node-listener.ts'
 import { nodeRedisPorts } from '../../redis/node-ports.ts'
-import { proceduresOf } from '../../redis/program.ts'
+import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { ProxyStore } from '../../redis/proxy-store.ts'
 import { accessOf } from '../../redis/user-access.ts'
@@ -110,7 +110,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     replication,
     ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
     ...(makeHost !== null && { makeHost }),
-    procedures: proceduresOf(programs),
+    programRunner: programRunnerOf(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
     ...(secret !== null && { proof: linkProof(secret, guard.users) }),

@@ -277,13 +277,13 @@ export const CHAIN_RULES = {
       noticed: { by: 1, within: 30 },
     },
   },
-  'procedures-see-the-clean-store': {
-    rule: 'a procedure that writes runs on the newest versions, committed or not',
+  'programs-see-the-clean-store': {
+    rule: 'a program that writes runs on the newest versions, committed or not',
     source: {
       file: 'chain/write-path.ts',
-      find: '    return this.#replica.procedures(call, this)\n',
+      find: '    return this.#replica.programRunner(call, this)\n',
       replace:
-        '    const newest = (key: Key) => this.#replica.store.get(key)\n    return this.#replica.procedures(call, { newest, newestFrom: () => [], seq: this.seq, wallMs: this.wallMs })\n',
+        '    const newest = (key: Key) => this.#replica.store.get(key)\n    return this.#replica.programRunner(call, { newest, newestFrom: () => [], seq: this.seq, wallMs: this.wallMs })\n',
       noticed: { by: 1, within: 30 },
     },
   },

@@ -7,7 +7,7 @@ import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { must } from '../rules/violation.ts'
 import { type Drawn, getOf } from './kv-operations.ts'
-import { answerOf, asProcedure } from './procedures.ts'
+import { answerOf, asProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 
 interface ExpiringKeysOptions {
@@ -68,7 +68,7 @@ export class ExpiringKeys {
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
     const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
     const drawn: Drawn = { type: 'write', input: { f: 'put', key, value: '1' }, command: plain }
-    const { command } = inHash ? asProcedure(drawn, true) : drawn
+    const { command } = inHash ? asProgram(drawn, true) : drawn
     const followed = {
       key,
       inHash,
@@ -93,9 +93,9 @@ export class ExpiringKeys {
 
   #read(followed: Followed): void {
     const { key, inHash } = followed
-    const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'procedure'] as const)
+    const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
     const plain = getOf(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
-    const drawn = way === 'procedure' ? asProcedure(plain, inHash) : plain
+    const drawn = way === 'program' ? asProgram(plain, inHash) : plain
     const command: ReadCommand =
       way === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
     const began = this.#slowestClock()

@@ -40,7 +40,7 @@ export class KeyGroups {
   readonly #hashes: boolean
   #tags = 0
 
-  /** @param hashes - whether some groups are in hashes. The servers have to run `simProcedures`. */
+  /** @param hashes - whether some groups are in hashes. The servers have to run `runSimProgram`. */
   constructor(chains: readonly ChainId[], { hashes = false } = {}) {
     this.chains = chains
     this.#hashes = hashes

@@ -9,7 +9,7 @@ import { atEdges, toEdge } from './edges.ts'
 import type { HistoryRecorder } from './history.ts'
 import type { KeyGroup, KeyGroups } from './key-groups.ts'
 import { type Drawn, draw, drawConsistency, drawGet, getOf, outputOf } from './kv-operations.ts'
-import { answerOf, asProcedure } from './procedures.ts'
+import { answerOf, asProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 import { type CommittedHistory, WeakReadChecker } from './weak-reads.ts'
 
@@ -35,8 +35,8 @@ interface WorkloadOptions {
   readonly edgeShare: number
   /** The history that weak reads are compared with; null: nobody knows it. */
   readonly committed: CommittedHistory | null
-  /** True: the servers run `simProcedures`. */
-  readonly procedures: boolean
+  /** True: the servers run `runSimProgram`. */
+  readonly programs: boolean
   /** True: the client keeps what it reads, so it reads some keys again and again. */
   readonly caches: boolean
 }
@@ -44,8 +44,8 @@ interface WorkloadOptions {
 const STRONG: Consistency = { type: 'strong' }
 /** Share of the operations that are weak reads. */
 const WEAK_SHARE = 0.1
-/** Share of the other operations that are sent as a procedure. */
-const PROCEDURE_SHARE = 0.1
+/** Share of the other operations that are sent as a program. */
+const PROGRAM_SHARE = 0.1
 /** How often a client that caches reads a key again, after which share of the operations, and how soon. */
 const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
 /** Timeout of an operation, drawn on a logarithmic scale: from, to. */
@@ -80,7 +80,7 @@ export class Workload {
   readonly #echoes: LogicalProcess[] = []
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
-  readonly #procedureRng: Rng
+  readonly #programRng: Rng
   readonly #againRng: Rng
   #thinkMs: readonly [number, number]
   #judge: WeakReadChecker | null = null
@@ -94,7 +94,7 @@ export class Workload {
     this.#rng = options.rng
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
-    this.#procedureRng = options.rng.fork('procedures')
+    this.#programRng = options.rng.fork('procedures') // the label decides the numbers
     this.#againRng = options.rng.fork('again')
     this.#history = options.history
     this.#thinkMs = options.thinkMs
@@ -194,8 +194,8 @@ export class Workload {
     const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
     const drawn = draw(this.#rng, group, edges.chance(share / 2) ? toEdge(edges, value) : value)
     const shown = edges.chance(share) ? atEdges(edges, drawn) : drawn
-    const isProcedure = this.#options.procedures && this.#procedureRng.chance(PROCEDURE_SHARE)
-    return isProcedure && !group.inHashes ? asProcedure(shown, false) : shown
+    const isProgram = this.#options.programs && this.#programRng.chance(PROGRAM_SHARE)
+    return isProgram && !group.inHashes ? asProgram(shown, false) : shown
   }
 
   /** Another process reads the key that is about to be written. */
@@ -236,7 +236,7 @@ export class Workload {
   }
 
   #run(one: LogicalProcess, group: KeyGroup, wanted: Drawn, then: (answered: boolean) => void): void {
-    const drawn = group.inHashes ? asProcedure(wanted, true) : wanted
+    const drawn = group.inHashes ? asProgram(wanted, true) : wanted
     const { process } = this.#client
     if (!process.alive) return
     const op = this.#history.invoke(one.name, drawn.input)

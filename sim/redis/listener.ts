@@ -6,7 +6,7 @@ import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
 import { Listener } from '../../redis/listener.ts'
 import { LocalStore } from '../../redis/local-store.ts'
-import { proceduresOf } from '../../redis/program.ts'
+import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { ProxyStore } from '../../redis/proxy-store.ts'
 import type { DataServer } from '../../server/data-server.ts'
@@ -30,7 +30,7 @@ export function redisExtension(site: SimSite, proxies: boolean): ServerExtension
   let looks = 0
   return {
     stopwatchMs: () => site.process.nowMs() + ++looks * msPerLook,
-    procedures: proceduresOf(programs),
+    programRunner: programRunnerOf(programs),
     registration: { redisPort: PORT, redisReplicaPort: REPLICA_PORT },
     isMember: (client) => client.startsWith(PROXY),
     open: (server) => listen(site, server, programs, proxies),

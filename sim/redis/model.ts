@@ -2,20 +2,20 @@
  * The sequential object that Redis histories are checked against: the real commands, run one after the other
  * on one copy of the keys. Other tests compare these commands with redis-server.
  */
-import type { ProcedureState, Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
 import { ANYBODY } from '../../protocol/access.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { decodeAnswer, encodeProgram } from '../../protocol/programs.ts'
 import type { RedisPorts } from '../../redis/ports.ts'
-import { proceduresOf } from '../../redis/program.ts'
+import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { Args } from '../../redis/request-reader.ts'
 import { type DrawnCommand, keysIn, type RedisOperation } from './operation.ts'
 import { type Reply, readReply } from './resp.ts'
 
 export type ModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
-export type ModelKeys = Pick<ProcedureState, 'newest' | 'newestFrom'>
+export type ModelKeys = Pick<ProgramState, 'newest' | 'newestFrom'>
 
 /** The model's clock stands still at this time, which is before every run. */
 export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
@@ -23,10 +23,10 @@ export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
 const ANY_KEY = { isOnlyChain: true, use: () => {} }
 
 export class RedisModel {
-  readonly #procedures: Procedures
+  readonly #programRunner: ProgramRunner
 
   constructor(ports: RedisPorts) {
-    this.#procedures = proceduresOf(new ProgramHost(ports))
+    this.#programRunner = programRunnerOf(new ProgramHost(ports))
   }
 
   /** Runs commands in one piece. @param seq - tells the collections that they create from all others. */
@@ -41,7 +41,7 @@ export class RedisModel {
       isOfProxy: true,
     }
     const state = { seq: asSeq(seq), wallMs: MODEL_WALL_MS, undeclared: ANY_KEY, ...keys }
-    const { writes, reply } = this.#procedures(
+    const { writes, reply } = this.#programRunner(
       { senderGrants: ANYBODY.grants, ...encodeProgram(requests, options) },
       state,
     )

@@ -1,4 +1,4 @@
-import type { Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { DataServer } from '../../server/data-server.ts'
 
@@ -7,7 +7,7 @@ import type { DataServer } from '../../server/data-server.ts'
  * plugged in from outside, so that the teaching page does not contain them.
  */
 export interface ServerExtension {
-  readonly procedures: Procedures
+  readonly programRunner: ProgramRunner
   readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort'>
   /** The clock by which the server measures the work of its clients. */
   readonly stopwatchMs: () => number

@@ -22,7 +22,7 @@ import { DataServer } from '../../server/data-server.ts'
 import type { DataServerOptions } from '../../server/data-server-options.ts'
 import type { HostedReplica, MakeHost } from '../../server/hosting/replica-host.ts'
 import type { Carrier, DataServerPorts, StoredRecord } from '../../server/ports.ts'
-import { simProcedures } from '../client/procedures.ts'
+import { runSimProgram } from '../client/programs.ts'
 import { traceLogger } from '../control/control-ports.ts'
 import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 import { SimMembership } from '../control/sim-membership.ts'
@@ -252,7 +252,7 @@ export class SimDataServer {
         incarnation,
         clusterId: this.clusterId,
         fsync: this.#fsync,
-        procedures: this.#extension?.procedures ?? simProcedures,
+        programRunner: this.#extension?.programRunner ?? runSimProgram,
         ...settings,
         ...(makeHost === undefined ? {} : { makeHost: makeHost(process) }),
         onStranger: (server) => this.#membership?.meet(server),

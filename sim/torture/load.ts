@@ -94,7 +94,7 @@ export class Load {
         echoes: ECHOES,
         edgeShare: EDGE_SHARE,
         committed: null,
-        procedures: false,
+        programs: false,
         caches: false,
       }),
     )

@@ -5,7 +5,7 @@
  *     node dist/test/bench/script-cost.js
  */
 
-import type { ProcedureState } from '../../chain/programs/programs.ts'
+import type { ProgramState } from '../../chain/programs/programs.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { Program } from '../../redis/program.ts'
@@ -21,7 +21,7 @@ const SCRIPT = `local count = redis.call('INCR', KEYS[1])
 const stored = new Map<Key, Versioned>()
 
 function run(requests: readonly (readonly string[])[], seq: number): void {
-  const state: ProcedureState = {
+  const state: ProgramState = {
     newest: (key) => stored.get(key) ?? null,
     newestFrom: () => [],
     seq: asSeq(seq),

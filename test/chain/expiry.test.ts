@@ -1,6 +1,6 @@
 /** Expiry while slots move, and while very many keys expire at once. The scenarios have the rest. */
 import { describe, expect, test } from 'vitest'
-import type { Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
@@ -125,18 +125,18 @@ test('a key expires whose time was over before its write committed', () => {
 })
 
 describe('while very many keys have expired', () => {
-  const readsUndeclared: Procedures = (_call, state) => ({
+  const readsUndeclared: ProgramRunner = (_call, state) => ({
     writes: [],
     reply: Uint8Array.of(state.newest(asKey('ann/lock')) === null ? 0 : 1),
   })
-  const call = { type: 'call', keys: [asKey('ann/lock')], procedure: new Uint8Array(1) } as const
+  const call = { type: 'call', keys: [asKey('ann/lock')], payload: new Uint8Array(1) } as const
 
   test.each([
     ['a read', get('ann/lock', 'ann/name'), { values: [null, {}] }],
     ['a scan', scan('ann/', 10), { keys: ['ann/name'], more: false }],
-    ['a procedure', call, { values: [{ value: Uint8Array.of(0) }] }],
+    ['a program', call, { values: [{ value: Uint8Array.of(0) }] }],
   ])('ExpiryByHead: %s waits for the deletion of its own key only', (_name, command, answer) => {
-    const head = new LoneHead({ procedures: readsUndeclared })
+    const head = new LoneHead({ programRunner: readsUndeclared })
     seedMany(head, 'mallory/', 500)
     head.seed('ann/lock', 501)
     head.seed('ann/name')

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { answerCall, type ProcedureOutcome } from '../../chain/programs/programs.ts'
+import { answerCall, type ProgramOutcome } from '../../chain/programs/programs.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Call, Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const KEY = asKey('k')
-const CALL: Call = { type: 'call', keys: [KEY], procedure: new Uint8Array() }
+const CALL: Call = { type: 'call', keys: [KEY], payload: new Uint8Array() }
 const put = (bytes: number): Mutation => ({
   type: 'put',
   key: KEY,
@@ -15,8 +15,8 @@ const put = (bytes: number): Mutation => ({
   expiry: { type: 'set', atWallMs: asMillis(0) },
 })
 
-/** What a head makes of the outcome of a procedure. */
-const called = (outcome: ProcedureOutcome, keepsResult = true) =>
+/** What a head makes of the outcome of a program. */
+const called = (outcome: ProgramOutcome, keepsResult = true) =>
   evaluate(CALL, {
     newest: () => null,
     seq: asSeq(7),
@@ -26,7 +26,7 @@ const called = (outcome: ProcedureOutcome, keepsResult = true) =>
     call: () => outcome,
   })
 
-test('what a procedure changes is one entry, or nothing if no entry can hold it', () => {
+test('what a program changes is one entry, or nothing if no entry can hold it', () => {
   const reply = new Uint8Array(3)
   const small = called({ writes: [put(1), put(2)], reply })
   expect(small.writes.map(({ value }) => value?.length)).toEqual([2])
@@ -54,7 +54,7 @@ test('a read cannot change anything', () => {
   const host = { store: new MemoryStore(), wallMs: asMillis(0), limits: CHAIN_LIMITS }
   const reply = new Uint8Array(1)
   const read = (writes: Mutation[]) =>
-    answerCall(CALL, { ...host, procedures: () => ({ writes, reply }) }, asSeq(7))
+    answerCall(CALL, { ...host, programRunner: () => ({ writes, reply }) }, asSeq(7))
   expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: 7 })
   expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
 })

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { LogRecord, Outbox } from '../../chain/events.ts'
-import { unreadText } from '../../chain/recovery/corruption.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
+import { unreadText } from '../../chain/recovery/unreadable.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'

@@ -1,7 +1,7 @@
-/** Keys that a procedure uses without declaring them are checked like declared ones, after its run. */
+/** Keys that a program uses without declaring them are checked like declared ones, after its run. */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import type { Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import { createReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
@@ -34,9 +34,9 @@ const MOVE: SlotMove = {
 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-/** The procedure is the name of a key. It answers with the value of that key; after a `+` it also sets it. */
-const procedures: Procedures = ({ procedure }, state) => {
-  const text = Buffer.from(procedure).toString('latin1')
+/** The program is the name of a key. It answers with the value of that key; after a `+` it also sets it. */
+const programRunner: ProgramRunner = ({ payload }, state) => {
+  const text = Buffer.from(payload).toString('latin1')
   const key = asKey(text.replace('+', ''))
   state.undeclared?.use(key)
   const put = { type: 'put', key, value: Buffer.from('set'), expiry: NEVER } as const
@@ -45,12 +45,12 @@ const procedures: Procedures = ({ procedure }, state) => {
 const call = (text: string): Call => ({
   type: 'call',
   keys: [declared],
-  procedure: Buffer.from(text, 'latin1'),
+  payload: Buffer.from(text, 'latin1'),
 })
 
 /** The head of a chain, whose disk takes no time. */
 function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
-  const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), procedures })
+  const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
   const [sent, replies]: [ChainMessage[], string[]] = [[], []]
   const out: Outbox = {
     persist() {},

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { CommittedWork } from '../../replication/quorum/committed-work.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
-test('committed procedures run one in each iteration, and nothing overtakes them', () => {
+test('committed programs run one in each iteration, and nothing overtakes them', () => {
   const { scheduler, clock, iterate } = handScheduler()
   const work = new CommittedWork(scheduler)
   const ran: string[] = []

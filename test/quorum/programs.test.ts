@@ -11,7 +11,7 @@ import { runProgram } from '../support/program-host.ts'
 
 type Requests = readonly (readonly string[])[]
 
-const RULES = { limits: CHAIN_LIMITS, procedures: runProgram }
+const RULES = { limits: CHAIN_LIMITS, programRunner: runProgram }
 const wallMs = asMillis(1_000)
 
 const programOf = (requests: Requests) =>

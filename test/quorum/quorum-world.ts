@@ -34,7 +34,7 @@ export class Node {
       ...options,
       lease,
       rng: new Rng(self.charCodeAt(1)),
-      procedures: runProgram,
+      programRunner: runProgram,
       limits: { retainedBytesMax: 1 },
       server: { ...server, clients },
     })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noProcedures } from '../../chain/programs/programs.ts'
+import { noPrograms } from '../../chain/programs/programs.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
@@ -26,7 +26,7 @@ class Machine {
 
   apply(command: QuorumCommand | null, limits = CHAIN_LIMITS) {
     const at = { epoch: asEpoch(1), seq: asSeq(++this.#index) }
-    const { entry, answer } = applied(this.store, at, command, { limits, procedures: noProcedures })
+    const { entry, answer } = applied(this.store, at, command, { limits, programRunner: noPrograms })
     this.store.apply(entry)
     return answer
   }

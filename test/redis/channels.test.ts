@@ -164,9 +164,9 @@ describe('messages of scripts', () => {
         principal,
         listener: { host, proxies: false },
       })
-      const { type, keys, procedure } = program
+      const { type, keys, payload } = program
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
-      return runProgram({ type, keys, procedure }, state).reply
+      return runProgram({ type, keys, payload }, state).reply
     }
     const message = messageBytes('channels', 'told', Buffer.from('news'))
     expect(effectsIn(run(ANYBODY)).messages).toEqual([message])

@@ -1,6 +1,6 @@
 /** An exception of a command or script ends its request and nothing else, unless it comes from the store. */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import type { ProcedureState } from '../../chain/programs/programs.ts'
+import type { ProgramState } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeAnswer } from '../../protocol/programs.ts'
@@ -74,7 +74,7 @@ test.each([
   expect(solo.bugs.slice(known)).toEqual([FAULT])
 })
 
-const EMPTY: ProcedureState = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+const EMPTY: ProgramState = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
 /** Runs requests as one program. @returns the number of its writes, and its error if it was refused. */
 function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {

@@ -108,10 +108,10 @@ test('a program travels in a message with others, and is then encoded', () => {
     { ...message, command: program },
     { ...message, command },
   ]
-  const { keys, procedure } = program
+  const { keys, payload } = program
   expect(decodeClientBatch(encodeClientBatch(sent))).toEqual([
     { ...message, command },
-    { ...message, command: { type: 'call', keys, procedure } },
+    { ...message, command: { type: 'call', keys, payload } },
     { ...message, command },
   ])
 })

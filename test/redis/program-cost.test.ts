@@ -1,7 +1,7 @@
 /** What one request may cost all others, however it is put together. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { ProcedureState } from '../../chain/programs/programs.ts'
+import type { ProgramState } from '../../chain/programs/programs.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { threadTimeMs } from '../../redis/lua/thread-time.ts'
@@ -108,7 +108,7 @@ test('a command with more arguments or findings than fit on the stack is refused
     stored(Buffer.from('x')),
   ]
   // Every page is full of items that match. This is much faster than to store so many.
-  const state: ProcedureState = {
+  const state: ProgramState = {
     newest: (key) => (key === 'list' ? root : null),
     newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),
     seq: asSeq(2),
@@ -165,8 +165,8 @@ test('short calls of a long script cannot fill the memory', async () => {
 test('slow pages end a walk, unless other replicas run the same program', () => {
   let nowMs = 0
   fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
-  const walk = (more: Partial<ProcedureState>) => () => {
-    const space = new Space({ newestFrom: () => [], ...more } as ProcedureState, 0, null, host)
+  const walk = (more: Partial<ProgramState>) => () => {
+    const space = new Space({ newestFrom: () => [], ...more } as ProgramState, 0, null, host)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(TOO_MUCH)

@@ -15,7 +15,7 @@ const unexpected = (error: unknown) => {
 }
 
 const script = (call: number, bytes = 1) =>
-  ({ type: 'call', keys: [key], procedure: new Uint8Array(bytes).fill(call) }) as const
+  ({ type: 'call', keys: [key], payload: new Uint8Array(bytes).fill(call) }) as const
 const writing = (call: number, bytes = 1): ClientMessage => ({
   type: 'write',
   call,
@@ -33,7 +33,7 @@ const reading = (call: number): ClientMessage => ({
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
-/** Starts a chain of one server, whose procedures take as long as the longest script. */
+/** Starts a chain of one server, whose programs take as long as the longest script. */
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0 }
   const ends: (() => void)[] = []
@@ -48,9 +48,9 @@ async function startServer() {
       fsync: 'never',
       onReport: () => {},
       onStorageFailed: unexpected,
-      procedures: ({ procedure }) => {
+      programRunner: ({ payload }) => {
         clock.ms += SCRIPT_MS
-        ran.push(procedure[0] ?? -1)
+        ran.push(payload[0] ?? -1)
         return { writes: [], reply: new Uint8Array(0) }
       },
     },
@@ -73,7 +73,7 @@ async function startServer() {
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
   const configure = (epoch: number, more: object = {}) =>
     server.learnConfig({ chain, epoch: asEpoch(epoch), members, joining: null, slots: [[0, 16383]], ...more })
-  /** Ends one iteration of the event loop. @returns the procedures that have run in it. */
+  /** Ends one iteration of the event loop. @returns the programs that have run in it. */
   const iterate = () => {
     for (const end of ends.splice(0)) end()
     return ran.splice(0)

@@ -1,6 +1,6 @@
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { Procedures } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { createReplica, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
@@ -78,7 +78,9 @@ export class LoneHead {
     note() {},
   }
 
-  constructor(options: { chain?: string; limits?: Partial<ChainLimits>; procedures?: Procedures } = {}) {
+  constructor(
+    options: { chain?: string; limits?: Partial<ChainLimits>; programRunner?: ProgramRunner } = {},
+  ) {
     const { chain = 'c0', ...rest } = options
     this.replica = createReplica({ chain: asChainId(chain), self, incarnation, store: this.store, ...rest })
     this.setClock(1000)

@@ -47,7 +47,7 @@ export async function startMemoryServers(options: {
         clusterId: 'memory',
         fsync: 'never',
         limits,
-        procedures: runProgram,
+        programRunner: runProgram,
         onReport: () => {},
         onStorageFailed: onBug,
       },

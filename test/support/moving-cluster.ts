@@ -10,7 +10,7 @@ import { joinRanges, rangesWithout, type SlotRange } from '../../protocol/slots.
 import { LocalStore } from '../../redis/local-store.ts'
 import { type NodeListener, openRedisListener } from '../../redis/node-listener.ts'
 import { nodeRedisPorts } from '../../redis/node-ports.ts'
-import { proceduresOf } from '../../redis/program.ts'
+import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { ProxyStore } from '../../redis/proxy-store.ts'
 import type { RedisStore } from '../../redis/store.ts'
@@ -74,7 +74,7 @@ export class MovingCluster {
         incarnation: INCARNATION,
         clusterId: 'memory',
         fsync: 'never',
-        procedures: proceduresOf(programs),
+        programRunner: programRunnerOf(programs),
         onReport: (chain, report) => this.#reports.set(`${chain} ${id}`, report),
         onStorageFailed: onBug,
       },

@@ -19,7 +19,7 @@ import type { Access } from '../../redis/access.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { type NodeListener, openRedisListener, type RedisListenerOptions } from '../../redis/node-listener.ts'
 import { nodeRedisPorts } from '../../redis/node-ports.ts'
-import { proceduresOf } from '../../redis/program.ts'
+import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../server/data-server.ts'
@@ -134,7 +134,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       incarnation: asIncarnation(1),
       clusterId: 'solo',
       fsync: 'never',
-      procedures: proceduresOf(programs),
+      programRunner: programRunnerOf(programs),
       onReport: () => {},
       onStorageFailed: onBug,
       ...options.protocol,

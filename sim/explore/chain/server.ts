@@ -154,7 +154,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       selfCache: 'skip',
       hopMs: 'skip',
       limits: 'skip',
-      procedures: 'skip', // none are called
+      programRunner: 'skip', // none are called
       store: 'skip', // the disk is written down separately
       nowMs: 'skip',
       wallMs: 'skip',

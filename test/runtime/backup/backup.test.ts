@@ -57,7 +57,7 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     transport: 'tcp',
     onReport: () => {},
     onStorageFailed: () => {},
-    procedures: runProgram,
+    programRunner: runProgram,
   })
   const member = { server: id, incarnation, serving: true, leaving: false }
   const configs = evenSlotRanges(chains).map(

@@ -1,9 +1,9 @@
 /**
- * Procedures of the simulated servers: commands of the chain itself, so that the checker knows what they do.
+ * Programs of the simulated servers: commands of the chain itself, so that the checker knows what they do.
  */
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noProcedures, type ProcedureOutcome, type ProcedureState } from '../../chain/programs/programs.ts'
+import { noPrograms, type ProgramOutcome, type ProgramState } from '../../chain/programs/programs.ts'
 import type { OperationResult } from '../../client/core/events.ts'
 import {
   readWriteCommand,
@@ -20,8 +20,8 @@ import type { Write } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import type { Drawn } from './kv-operations.ts'
 
-/** Makes a drawn operation a procedure with the same effect and answer, on plain values or on hashes. */
-export function asProcedure<D extends Drawn>(drawn: D, inHashes: boolean): D {
+/** Makes a drawn operation a program with the same effect and answer, on plain values or on hashes. */
+export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
@@ -30,19 +30,19 @@ export function asProcedure<D extends Drawn>(drawn: D, inHashes: boolean): D {
   writeWriteCommand(to, command as WriteCommand)
   // Like a script, a read declares only its first key.
   const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
-  return { ...drawn, command: { type: 'call', keys: declared, procedure: to.end() } satisfies Call }
+  return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies Call }
 }
 
-/** Runs such a procedure as the host of a replica. */
-export function simProcedures({ keys, procedure }: Call, state: ProcedureState): ProcedureOutcome {
-  const reader = new FieldReader(procedure)
+/** Runs such a program as the host of a replica. */
+export function runSimProgram({ keys, payload }: Call, state: ProgramState): ProgramOutcome {
+  const reader = new FieldReader(payload)
   const hashes = reader.flag() ? new RegistersInHashes(state) : null
   const command = readWriteCommand(reader)
   for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
   const { seq, wallMs } = state
-  const newest: ProcedureState['newest'] = (key) => (hashes ?? state).newest(key)
-  const ground = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noProcedures }
-  const { writes, result } = evaluate(command, ground)
+  const newest: ProgramState['newest'] = (key) => (hashes ?? state).newest(key)
+  const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noPrograms }
+  const { writes, result } = evaluate(command, context)
   const to = beginPayload()
   writeWriteResult(to, result)
   const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [mutationOf(write)])
@@ -56,9 +56,9 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
 
 /** Registers whose keys hold hashes. The value of each is the only field. */
 class RegistersInHashes {
-  readonly #state: ProcedureState
+  readonly #state: ProgramState
 
-  constructor(state: ProcedureState) {
+  constructor(state: ProgramState) {
     this.#state = state
   }
 
