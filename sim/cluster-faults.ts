@@ -18,7 +18,7 @@ export function faultTargetOf(cluster: SimCluster) {
     scheduler: cluster.scheduler,
     network: cluster.network,
     view: cluster.view,
-    /** Names of all client processes: plans name clients by their place in this list. */
+    /** Names of all client processes: plans name clients by their index in this list. */
     clients: [
       ...cluster.clients.map(({ process }) => process.name),
       ...cluster.znodeClients.map(({ name }) => name),
@@ -140,7 +140,7 @@ function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig |
 
 /**
  * Resets a chain: of the servers that are up, the one with the newest data seeds it. The order is refused, as
- * by the manager, while a member lives.
+ * by the manager, while a member is alive.
  */
 function override(cluster: SimCluster, chain: string): boolean {
   const config = cluster.observer.tree.config(chain)

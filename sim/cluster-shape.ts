@@ -49,8 +49,8 @@ export interface ClusterShape {
    */
   readonly retainedBytesMax: number
   /**
-   * A turn of a process gathers what arrives within this time, in microseconds. 0: each event is a turn of
-   * its own.
+   * An iteration of a process gathers what arrives within this time, in microseconds. 0: each event is an
+   * iteration of its own.
    */
   readonly iterationUs: number
   /**

@@ -41,7 +41,7 @@ import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
 const MANAGER_ROUND_MS = 250
-/** Chains are removed early, so that some clients come too late with their questions. */
+/** Chains are removed early, so that some clients come too late with their requests. */
 const LINGER_MS = 300
 /**
  * A quorum cuts its log where the store is on the disk. That happens often here, so that members lack entries
@@ -407,7 +407,10 @@ export class SimCluster extends World {
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
   }
 
-  /** Looks on inside a turn of this process: a broken promise ends it, unless such promises are only told. */
+  /**
+   * Looks on inside an iteration of this process: a broken promise ends it, unless such promises are only
+   * told.
+   */
   #see(process: SimProcess, look: () => void): void {
     if (this.#options.onFailure === undefined) look()
     else this.#guarded(process, look)

@@ -10,7 +10,7 @@
 
 /** A value that is not what its description says. */
 export class FieldError extends RangeError {
-  /** The place of the value, such as `actions.0.atMs`; empty for the whole. */
+  /** The path of the value, such as `actions.0.atMs`; empty for the whole. */
   readonly where: string
   readonly what: string
 

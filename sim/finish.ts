@@ -41,7 +41,7 @@ export async function finish(cluster: SimCluster): Promise<void> {
   const { workloads, groups } = cluster
   let read = 0
   workloads.forEach((workload, i) => {
-    const share = groups.all.filter((_, place) => place % workloads.length === i)
+    const share = groups.all.filter((_, index) => index % workloads.length === i)
     workload.readAll(share, () => {
       read++
     })
@@ -92,13 +92,13 @@ function describeChains(cluster: SimCluster): string {
   return [...lines, ...(cluster.copies?.describe() ?? [])].join('\n')
 }
 
-/** Judges what the clients of the store saw; null where something has failed before. */
+/** Checks what the clients of the store saw; null where something has failed before. */
 export function checkStore(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   return failWhereWrong(cluster, 'keys', checkGroups(operationsOf(cluster.history.events)))
 }
 
-/** Judges what the clients of the coordinators' tree saw; null where something has failed before. */
+/** Checks what the clients of the coordinators' tree saw; null where something has failed before. */
 export function checkZnodes(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }

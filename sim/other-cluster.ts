@@ -13,8 +13,8 @@ const CLUSTER_ID = 'another'
 /**
  * A second cluster on the same network: one coordinator with its manager, and one data server. Our data
  * servers reach it where the addresses of our coordinators were given away. Its first incarnation resembles
- * coordinators that have lost their disks, with a fresh server that registers first. In later lives the
- * cluster has a history of its own.
+ * coordinators that have lost their disks, with a fresh server that registers first. In later incarnations
+ * the cluster has a history of its own.
  */
 export class OtherCluster {
   readonly #ours: SimCluster

@@ -49,11 +49,11 @@ const WHOLE_WITHIN_S = 120
 const MOVE_WITHIN_S = 20
 
 /**
- * Runs a cluster under faults, then heals it, and judges everything that was seen (as FoundationDB does: Zhou
+ * Runs a cluster under faults, then heals it, and checks everything that was seen (as FoundationDB does: Zhou
  * et al. 2021, §4). In the first phase faults happen while clients work, and an observer looks for broken
  * invariants after each step of each process. In the second phase everything is healed: the cluster must come
  * back to its full strength, every client must get its answers, and every key must be readable. At last the
- * checker judges the history that the clients saw.
+ * checker examines the history that the clients saw.
  *
  * A run is a function of its options: the same options give the same trace on every machine.
  *

@@ -13,7 +13,7 @@ import { checkZnodes } from './znodes/check-znodes.ts'
 interface CheckOptions {
   readonly model: ModelName
   /**
-   * Judges independent keys one by one. Default: true. Without it the answer is the same and takes longer.
+   * Checks independent keys one by one. Default: true. Without it the answer is the same and takes longer.
    */
   readonly partition?: boolean
   /** Content of a register, or of each key, before the first operation. Default: null, nothing. */
@@ -28,7 +28,7 @@ const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, Model>> = {
 }
 
 /**
- * Judges a history: is there an order of its operations that agrees with real time and with the model?
+ * Checks a history: is there an order of its operations that agrees with real time and with the model?
  *
  * Open operations (`return` is Infinity) may take effect at any time after their call, or never. Operations
  * that are known to have failed must not be in the history.
@@ -62,14 +62,14 @@ function checkParts(
 
 /** Ends as soon as one part is known to be wrong, however long the others would take. */
 function checkInSlices(trials: readonly Trial[]): void {
-  for (let turn = TURN_CONFIGURATIONS; trials.some(({ found }) => found === null); turn *= 2)
-    for (const trial of trials) if (trial.advance(turn)?.outcome === 'not-linearizable') return
+  for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
+    for (const trial of trials) if (trial.advance(budget)?.outcome === 'not-linearizable') return
 }
 
-/** Number of configurations that each part may visit in the first turn. Later turns are longer. */
-const TURN_CONFIGURATIONS = 4096
+/** Number of configurations that each part may visit in the first round. Later rounds are longer. */
+const FIRST_BUDGET = 4096
 
-/** The search for an order of one part. It takes turns with the searches for the others. */
+/** The search for an order of one part. It is interleaved with the searches for the others. */
 class Trial {
   readonly part: Part
   /** Null: the search has not ended. */

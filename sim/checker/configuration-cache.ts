@@ -8,7 +8,7 @@ const FILL_MAX = 0.6
  */
 export class ConfigurationCache {
   #count = 0
-  /** Place of a key in the arena plus one; 0: free. */
+  /** Position of a key in the arena plus one; 0: free. */
   #table = new Uint32Array(TABLE_START)
   /** The hash, the number of words, and the words of each key. */
   #arena = new Uint32Array(ARENA_START)

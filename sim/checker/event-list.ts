@@ -92,7 +92,7 @@ function twinsOf(operations: readonly Operation[]): Int32Array {
  * ones.
  */
 export class EventList {
-  /** Places where the two rings begin and end. */
+  /** Positions at which the two rings begin and end. */
   readonly completed = 0
   readonly open: number
   readonly #next: Int32Array

@@ -30,7 +30,7 @@ export interface Machine {
   describe(state: number): string
 }
 
-/** Remembers the steps of a machine until their places in a small table are needed for others. */
+/** Remembers the steps of a machine until their slots in a small table are needed for others. */
 export class StepCache {
   readonly #step: (state: number, operation: number) => number
   readonly #shift: number

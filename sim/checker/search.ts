@@ -35,7 +35,7 @@ export function search(plan: Plan, machine: Machine, budget: Budget, name: strin
   }
 }
 
-/** A search that can be continued, so that several of them can take turns. */
+/** A search that can be continued, so that several of them can be interleaved. */
 export class Search {
   readonly #plan: Plan
   readonly #machine: Machine
@@ -52,8 +52,8 @@ export class Search {
   readonly #isForced: Uint8Array
   readonly #boundaries: Int32Array
   /**
-   * The place where the search goes on: the event to try next, and the first return in the list once it was
-   * met (0: not yet).
+   * The position from which the search goes on: the event to try next, and the first return in the list once
+   * it was met (0: not yet).
    */
   #at: number
   #boundary = 0

@@ -2,7 +2,7 @@ import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import { EDGES } from '../edges.ts'
 
-/** Keys of one chain that operations may use together: the checker judges them as one part. */
+/** Keys of one chain that operations may use together: the checker examines them as one part. */
 export interface KeyGroup {
   readonly chain: ChainId
   readonly registers: readonly Key[]

@@ -166,7 +166,7 @@ export function outputOf(input: KvInput, result: OperationResult): KvOutput | nu
 export const shownOf = (found: Versioned | null): KvVersioned | null =>
   found === null ? null : { value: decoder.decode(found.value), version: found.version }
 
-/** Draws the consistency of a weak read, which the checker does not judge. */
+/** Draws the consistency of a weak read, which the checker leaves out. */
 export function drawConsistency(rng: Rng): Consistency {
   switch (rng.below(3)) {
     case 0:

@@ -10,7 +10,7 @@ export class WeakReadViolation extends Error {}
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
- * Judges the reads of one client incarnation that are not strong (CRAQ §2.4, ARCHITECTURE §3.3). In each
+ * Checks the reads of one client incarnation that are not strong (CRAQ §2.4, ARCHITECTURE §3.3). In each
  * chain the client never goes back in time, and what a reply calls committed is committed. Uncommitted values
  * may vanish (trap 19): nothing rests on them.
  */
@@ -42,7 +42,7 @@ export class WeakReadChecker {
   }
 
   /** @throws {WeakReadViolation} the answer breaks a promise. */
-  judge(read: {
+  check(read: {
     readonly chain: ChainId
     readonly keys: readonly Key[]
     readonly floor: number

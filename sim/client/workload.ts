@@ -61,7 +61,8 @@ interface LogicalProcess {
   names: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
   /**
-   * The incarnation of the client in which its operation began. Ends and pauses of earlier lives are ignored.
+   * The incarnation of the client in which its operation began. Ends and pauses of earlier incarnations are
+   * ignored.
    */
   incarnation: number
 }
@@ -83,7 +84,7 @@ export class Workload {
   readonly #programRng: Rng
   readonly #againRng: Rng
   #thinkMs: readonly [number, number]
-  #judge: WeakReadChecker | null = null
+  #checker: WeakReadChecker | null = null
   #values = 0
   #incarnation = 0
   #finishing = false
@@ -108,7 +109,7 @@ export class Workload {
     const { process } = this.#client
     process.onCrash(() => this.#abandon())
     const { committed } = this.#options
-    this.#judge =
+    this.#checker =
       committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
     this.#incarnation++
     for (const one of this.#processes) {
@@ -167,7 +168,7 @@ export class Workload {
   #abandon(): void {
     for (const one of [...this.#processes, ...this.#echoes])
       if (one.open !== null) this.#endUnknown(one, 'the client crashed')
-    this.#judge = null
+    this.#checker = null
   }
 
   #think(one: LogicalProcess): void {
@@ -256,7 +257,7 @@ export class Workload {
         close(one)
         const output = outputOf(drawn.input, answerOf(drawn, result))
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
-        this.#judge?.saw(group.chain, result)
+        this.#checker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)
         else {
           this.#history.ok(op, output)
@@ -296,9 +297,9 @@ export class Workload {
 
   #readWeakly(one: LogicalProcess, group: KeyGroup): void {
     const { chain } = group
-    const judge = this.#judge
+    const checker = this.#checker
     const read = drawGet(this.#rng, group)
-    const floor = judge?.floor(chain) ?? 0
+    const floor = checker?.floor(chain) ?? 0
     this.#client.submit(
       {
         type: 'read',
@@ -312,8 +313,8 @@ export class Workload {
       {
         done: (result) => {
           if (result.type === 'values' && read.command.type === 'get')
-            judge?.judge({ chain, keys: read.command.keys, floor, result })
-          judge?.saw(chain, result)
+            checker?.check({ chain, keys: read.command.keys, floor, result })
+          checker?.saw(chain, result)
           this.#think(one)
         },
         failed: () => this.#think(one),

@@ -10,7 +10,7 @@ import type { SimProcess } from '../kernel/process.ts'
  */
 export const CLIENT_LISTENER = 'client'
 
-/** The place of simulated code: the present incarnation of a process, on a network. */
+/** What simulated code runs on: the present incarnation of a process, on a network. */
 export interface SimSite {
   readonly process: SimProcess
   readonly network: Network

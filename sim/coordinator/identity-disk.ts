@@ -2,7 +2,7 @@ import { asIncarnation, type Incarnation } from '../../protocol/ids.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**
- * The `identity.json` of a data directory: every write is durable at once. It outlives the lives of its
+ * The `identity.json` of a data directory: every write is durable at once. It survives restarts of its
  * process.
  */
 export class IdentityDisk {

@@ -1,5 +1,5 @@
 /**
- * Collects what a turn has to say to each other member: one payload each, as in
+ * Collects what an iteration has to say to each other member: one payload each, as in
  * coordinator/process/peer-links.ts.
  */
 

@@ -13,7 +13,7 @@ interface RaftLogEvents {
 }
 
 /**
- * The log outlives the lives of its process. Everything that is appended in one iteration is synced together.
+ * The log survives restarts of its process. Everything that is appended in one iteration is synced together.
  */
 export class RaftLogDisk {
   readonly #disk: SimDisk

@@ -36,9 +36,9 @@ export interface SimCoordinatorOptions extends SimSite {
 }
 
 /**
- * One coordinator of the simulated cluster: the real `CoordinatorMember` in the lives of one process, and the
- * disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's protocol with
- * the real listener.
+ * One coordinator of the simulated cluster: the real `CoordinatorMember` in the incarnations of one process,
+ * and the disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's
+ * protocol with the real listener.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })

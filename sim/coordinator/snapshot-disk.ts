@@ -29,7 +29,7 @@ interface StoredSnapshot {
 }
 
 /**
- * The snapshots outlive the lives of their process. A crash loses only the snapshot that is being written or
+ * The snapshots survive restarts of their process. A crash loses only the snapshot that is being written or
  * received.
  */
 export class SnapshotDisk implements SnapshotStore {

@@ -168,13 +168,13 @@ function anyServer(context: DrawContext): Target {
     : inChain(context)
 }
 
-function inChain({ rng, chains, servers }: DrawContext, role = rng.pick(PLACES)): Target {
+function inChain({ rng, chains, servers }: DrawContext, role = rng.pick(POSITIONS)): Target {
   return chains.length === 0
     ? { role: 'process', name: rng.pick(servers) }
     : { role, chain: rng.pick(chains) }
 }
 
-const PLACES: readonly Extract<Target, { readonly chain: string }>['role'][] = [
+const POSITIONS: readonly Extract<Target, { readonly chain: string }>['role'][] = [
   'head',
   'head',
   'middle',

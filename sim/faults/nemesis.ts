@@ -256,9 +256,10 @@ export class Nemesis {
       case 'move-head': {
         const { chain, cutMs: forMs, crashes } = fault
         const target = { role: 'yielder', chain } as const
-        const atTurn = (then: Fault) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
-        if (forMs) atTurn({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
-        if (crashes) atTurn({ type: 'crash', targets: [crashes], downMs: [500] })
+        const atRotation = (then: Fault) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
+        if (forMs)
+          atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
+        if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
         return this.#cluster.moveHead(chain, name)
       }
       case 'drain':

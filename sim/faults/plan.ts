@@ -26,7 +26,7 @@ import { ALL_KINDS, LOSSES_OF_THE_TREE } from './kinds.ts'
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = variants('role', {
   process: { name: text },
-  // Places in the newest configuration of this chain. Where nobody has it, the fault strikes nobody.
+  // Positions in the newest configuration of this chain. Where nobody has it, the fault strikes nobody.
   head: { chain: text },
   middle: { chain: text },
   tail: { chain: text },
@@ -34,7 +34,7 @@ const target = variants('role', {
   // A replica of this chain that waits for an answer about the newest committed version. Where none waits,
   // the fault strikes nobody.
   asker: { chain: text },
-  // The head of this chain that has yielded, and has not heard yet that the chain has turned.
+  // The head of this chain that has yielded, and has not heard yet that the chain has rotated.
   yielder: { chain: text },
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
   leader: {},
@@ -102,8 +102,8 @@ const fault = variants('type', {
   'scale-chains': { chains: positive },
   // The target crashes as soon as there is one, and a moment more has passed.
   ambush: { target, afterMs: amount, downMs: amount },
-  // The target becomes the head of the chain, if it is a member. At the moment of the turn, the old head may
-  // be cut off from all but clients, and a process may crash.
+  // The target becomes the head of the chain, if it is a member. At the moment of the rotation, the old head
+  // may be cut off from all but clients, and a process may crash.
   'move-head': { target, chain: text, cutMs: optional(amount), crashes: optional(target) },
   balance: {},
   'session-timeout': { ms: positive },

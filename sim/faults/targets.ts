@@ -27,7 +27,7 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
       return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
       const config = cluster.config(presentChain(cluster, target.chain))
-      return config === null ? null : placeIn(config, target.role)
+      return config === null ? null : memberAt(config, target.role)
     }
   }
 }
@@ -57,7 +57,7 @@ function replicaThat(
   return null
 }
 
-function placeIn(
+function memberAt(
   { members, joining }: ChainConfig,
   role: 'head' | 'middle' | 'tail' | 'joiner',
 ): string | null {
@@ -71,7 +71,7 @@ function placeIn(
  * Whether an old copy of the coordinators' disks may be restored now. Restored coordinators know the sessions
  * and members of that time again. A data server that was given up since then, and has not heard of it, would
  * get its lease back; and a server that is away may be the only one with the newest data. So all data servers
- * must be there (docs/OPERATIONS.md, Data directories). A lease that lives shows it; a tree may lag behind.
+ * must be there (docs/OPERATIONS.md, Data directories). A valid lease shows it; a tree may lag behind.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
   const { view } = cluster

@@ -310,14 +310,14 @@ export class Connection {
       if (end === null) continue
       const waiting = end.held.find((parcel) => parcel.id === id)
       if (waiting !== undefined && fault.type === 'deliver') return 'its link is cut, or not yet open'
-      const place = end.coming.findIndex((parcel) => parcel.id === id)
-      const parcel = waiting ?? end.coming[place]
+      const index = end.coming.findIndex((parcel) => parcel.id === id)
+      const parcel = waiting ?? end.coming[index]
       if (parcel === undefined || parcel.dropped) continue
       parcel.stops++
       parcel.stopped = fault.type === 'hold' || fault.type === 'delay'
       if (fault.type === 'break') this.break('reset')
       else if (fault.type === 'drop') this.#drop(parcel)
-      else if (fault.type === 'deliver') this.#deliverUpTo(end, place)
+      else if (fault.type === 'deliver') this.#deliverUpTo(end, index)
       else if (fault.type === 'delay') this.#delay(parcel, fault.byUs)
       this.#goOn(this.#near)
       if (this.#far !== null) this.#goOn(this.#far)
@@ -343,8 +343,8 @@ export class Connection {
   }
 
   /** Delivers a message and all that were sent before it, so that the order holds. */
-  #deliverUpTo(to: End, place: number): void {
-    for (let i = 0; i <= place && !this.#broken && !to.closed; i++) {
+  #deliverUpTo(to: End, index: number): void {
+    for (let i = 0; i <= index && !this.#broken && !to.closed; i++) {
       const first = to.coming[0]
       if (first === undefined) return
       first.stopped = false

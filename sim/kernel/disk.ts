@@ -20,7 +20,7 @@ export const SSD: DiskModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 export class RottenLogError extends Error {}
 
 /**
- * What all files of a machine share: the speed of its disk, and whether there is room. It outlives the lives
+ * What all files of a machine share: the speed of its disk, and whether there is room. It survives restarts
  * of its process.
  */
 export class SimDisk {

@@ -5,18 +5,18 @@ import type { Trace } from './trace.ts'
 
 /** Wall clock at the beginning of every run. */
 const WALL_START_MS = 1_700_000_000_000
-/** A turn gathers what arrives within this time. This is the default. */
+/** An iteration gathers what arrives within this time. This is the default. */
 const ITERATION_US = 20
-/** Most turns that may follow one another without any time between them. More would never end. */
-const TURNS_MAX = 1000
+/** Most iterations that may follow one another without any time between them. More would never end. */
+const ITERATIONS_MAX = 1000
 
 /** The parts that all processes of a world share. */
 export interface Kernel {
   readonly scheduler: Scheduler
   readonly trace: Trace
   /**
-   * A turn gathers what arrives within this time. 0: each event is a turn of its own, which costs one event
-   * less. Default: 20.
+   * An iteration gathers what arrives within this time. 0: each event is an iteration of its own, which costs
+   * one event less. Default: 20.
    */
   readonly iterationUs?: number
   /** An unexpected error was thrown: a broken invariant or another bug. The process has ended. */
@@ -34,7 +34,7 @@ export class SimProcess {
   readonly name: string
   readonly kernel: Kernel
   readonly rng: Rng
-  /** Number of this incarnation. Callbacks of earlier lives do nothing. */
+  /** Number of this incarnation. Callbacks of earlier incarnations do nothing. */
   incarnation = 0
   /** True: anything that the process does may settle promises. */
   usesPromises = false
@@ -54,8 +54,8 @@ export class SimProcess {
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process does something. Where turns gather nothing, the end of the iteration follows at
-   * once.
+   * True while the process does something. Where iterations gather nothing, the end of the iteration follows
+   * at once.
    */
   #acting = false
 
@@ -83,7 +83,7 @@ export class SimProcess {
 
   /** Begins an incarnation. `main` builds the process from what the disks hold. */
   start(main: () => void): void {
-    if (this.#alive) throw new Error(`${this.name} lives already`)
+    if (this.#alive) throw new Error(`${this.name} is running already`)
     this.#alive = true
     this.incarnation++
     this.note('start')
@@ -223,8 +223,9 @@ export class SimProcess {
   }
 
   #endIterations(): void {
-    for (let turns = 0; this.#iterationEnds.length > 0; turns++) {
-      if (turns === TURNS_MAX) throw new Error(`${this.name}: ${turns} turns, and no end to them`)
+    for (let iterations = 0; this.#iterationEnds.length > 0; iterations++) {
+      if (iterations === ITERATIONS_MAX)
+        throw new Error(`${this.name}: ${iterations} iterations, and no end to them`)
       this.#endIteration()
       this.kernel.ran?.(this)
     }

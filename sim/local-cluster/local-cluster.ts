@@ -405,7 +405,7 @@ function environmentOf(options: LocalClusterOptions) {
     ...options.env,
     CATENARY_TRANSPORT: transport,
     ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
-    // The caller chose these places, and so also who can reach them.
+    // The caller chose these addresses, and so also who can reach them.
     ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
   }
 }

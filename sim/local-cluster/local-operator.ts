@@ -13,7 +13,7 @@ import { treeAccess } from '../../runtime/security/tree-access.ts'
 import type { LocalCluster } from './local-cluster.ts'
 
 const AGAIN_MS = 500
-/** More frequent questions would take a noticeable share of a small machine from the cluster. */
+/** More frequent requests would take a noticeable share of a small machine from the cluster. */
 const LOOK_EVERY_MS = 200
 const PATIENCE_MS = 120_000
 

@@ -35,9 +35,9 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)
   const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
-  const isTurn =
+  const isRotation =
     before.yielding === true && turned(before.members).every((member, i) => kept[i]?.server === member.server)
-  must('UpdatePropagation', inOrder || isTurn, who, words)
+  must('UpdatePropagation', inOrder || isRotation, who, words)
 }
 
 /**

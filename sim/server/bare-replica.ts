@@ -1,7 +1,7 @@
 /**
  * One replica with its log and its store, without a data server around it. Its user decides when an event
- * arrives, when a turn ends and when the disk is done. The explorer, the step tests and the papers' figures
- * each say in a subclass where messages and answers go.
+ * arrives, when an iteration ends and when the disk is done. The explorer, the step tests and the papers'
+ * figures each say in a subclass where messages and answers go.
  */
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
@@ -44,7 +44,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.#options = options
   }
 
-  /** The time that the replica is told at the beginning of a turn. */
+  /** The time that the replica is told at the beginning of an iteration. */
   protected abstract get clock(): { readonly nowMs: number; readonly wallMs: number }
   abstract send(to: ServerId, message: ChainMessage): void
   abstract reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void

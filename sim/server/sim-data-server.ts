@@ -74,8 +74,8 @@ interface SimDataServerOptions {
 }
 
 /**
- * An observer of data servers. Each hook is called from inside a turn of the server: it may look, and changes
- * nothing.
+ * An observer of data servers. Each hook is called from inside an iteration of the server: it may look, and
+ * changes nothing.
  */
 interface ServerHooks {
   /** A record was written to the log. It is not synced yet. */
@@ -100,7 +100,7 @@ const FSYNC = { sync: 'sync', interval: 'interval', memory: 'never' } as const s
   FsyncPolicy
 >
 
-/** The real data server on a simulated machine. The content of its disk outlives the lives of its process. */
+/** The real data server on a simulated machine. The content of its disk survives restarts of its process. */
 export class SimDataServer {
   readonly process: SimProcess
   readonly id: ServerId
@@ -122,7 +122,7 @@ export class SimDataServer {
   #replicas: Map<ChainId, Replica> = new Map()
   /**
    * Objections of the observer to answers about the newest committed version, by `askedOf`. A process that
-   * was paused answers several questions in one iteration, and perhaps in two epochs.
+   * was paused answers several version queries in one iteration, and perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
 
@@ -389,8 +389,8 @@ export class SimDataServer {
   }
 
   /**
-   * Judges an answer about the newest committed version now, when it is decided. The answer leaves at the end
-   * of the turn, which may be long after the lease of a slow process.
+   * Checks an answer about the newest committed version now, when it is decided. The answer leaves at the end
+   * of the iteration, which may be long after the lease of a slow process.
    */
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
@@ -452,7 +452,7 @@ export class SimDataServer {
 type VersionQuery = Extract<ChainMessage, { readonly type: 'version-query' }>
 type VersionReply = Extract<ChainMessage, { readonly type: 'version-reply' }>
 
-/** Names a question about the newest committed version, which its answer repeats. */
+/** Names a query for the newest committed version, which its answer repeats. */
 const askedOf = (chain: ChainId, asker: string, { epoch, query }: VersionQuery | VersionReply) =>
   `${chain} ${asker} ${epoch} ${query}`
 

@@ -3,8 +3,8 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 
 /**
- * The configurations that a data server remembers, as in server/membership/cluster-memory.ts but without files.
- * They outlive the lives of its process.
+ * The configurations that a data server remembers, as in server/membership/cluster-memory.ts but without
+ * files. They survive restarts of its process.
  */
 export class SimMemory {
   readonly #chains = new Map<ChainId, ChainConfig>()

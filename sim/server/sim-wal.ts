@@ -136,8 +136,8 @@ function throughBytes(chain: ChainId, record: LogRecord, walPosition: number): S
 }
 
 /**
- * What a power cut now would leave of each chain. It reads on from where the last question ended, so that a
- * question for each entry costs little.
+ * What a power cut now would leave of each chain. It reads on from where the last call ended, so that a
+ * call for each entry costs little.
  */
 export class DurableIndex {
   readonly #log: SimLog<StoredRecord>

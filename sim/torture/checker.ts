@@ -10,7 +10,7 @@ import { operationsOf } from '../client/history.ts'
 const CONFIGURATIONS_MAX = 5_000_000
 const GROUP_SECONDS_MAX = 20
 
-export async function judge(
+export async function checkHistory(
   events: readonly HistoryEvent[],
   { signal, progress }: { signal: AbortSignal; progress: (checked: number, all: number) => void },
 ): Promise<Verdict> {

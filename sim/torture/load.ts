@@ -121,7 +121,7 @@ export class Load {
   /** Reads every key once more, at the end of its history. @returns whether all of them could be read. */
   async readBack(signal: AbortSignal): Promise<boolean> {
     const reading = this.#workloads.map((workload, i) => {
-      const share = this.#groups.all.filter((_, place) => place % this.#workloads.length === i)
+      const share = this.#groups.all.filter((_, index) => index % this.#workloads.length === i)
       return new Promise<void>((resolve) => workload.readAll(share, resolve))
     })
     const late = sleep(READ_WITHIN_MS, false, { signal })

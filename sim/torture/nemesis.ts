@@ -14,12 +14,12 @@ import {
   takesMany,
   type Way,
 } from './faults.ts'
-import type { Ground } from './ground.ts'
 import type { Heal } from './network.ts'
+import type { Testbed } from './testbed.ts'
 
 interface NemesisOptions {
   readonly cluster: LocalCluster
-  readonly ground: Pick<Ground, 'network' | 'disks' | 'bootIds'>
+  readonly testbed: Pick<Testbed, 'network' | 'disks' | 'bootIds'>
   readonly operator: LocalOperator
   readonly rng: Rng
   /** The recorder's clock. */
@@ -194,7 +194,7 @@ export class Nemesis {
   }
 
   async #cutOff(victims: readonly string[], { side, way }: NonNullable<PlannedFault['cut']>): Promise<Heal> {
-    const { network } = this.#options.ground
+    const { network } = this.#options.testbed
     const heals: Heal[] = []
     for (const victim of victims) {
       for (const other of this.#othersOf(victim, side))
@@ -225,7 +225,7 @@ export class Nemesis {
   }
 
   async #slow(victims: readonly string[]): Promise<Heal> {
-    const { network } = this.#options.ground
+    const { network } = this.#options.testbed
     return all(network === null ? [] : await Promise.all(victims.map((name) => network.slow(name))))
   }
 
@@ -233,7 +233,7 @@ export class Nemesis {
    * A server that has met a full disk has left its chains for good. It is restarted when there is room again.
    */
   async #fillDisks(victims: readonly string[]): Promise<Heal> {
-    const { disks } = this.#options.ground
+    const { disks } = this.#options.testbed
     for (const name of victims) this.#metFullDisks.add(name)
     await Promise.all(victims.map((name) => disks.get(name)?.fill()))
     return async () => {
@@ -246,8 +246,8 @@ export class Nemesis {
   }
 
   async #cutPower(victims: readonly string[]): Promise<Heal> {
-    const { rng, ground } = this.#options
-    const { disks, bootIds } = ground
+    const { rng, testbed } = this.#options
+    const { disks, bootIds } = testbed
     await Promise.all(victims.map((name) => this.#process(name).kill()))
     await Promise.all(victims.map((name) => disks.get(name)?.cutPower(rng.fork(`${name} ${this.#cuts++}`))))
     for (const name of victims) bootIds?.reboot(name)

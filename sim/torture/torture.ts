@@ -12,15 +12,15 @@ import { Rng } from '../kernel/rng.ts'
 import { type LocalCluster, layOutCluster } from '../local-cluster/local-cluster.ts'
 import { LocalOperator } from '../local-cluster/local-operator.ts'
 import { missingPackage } from '../local-cluster/optional-package.ts'
-import { doubtfulIn, judge } from './checker.ts'
+import { checkHistory, doubtfulIn } from './checker.ts'
 import { FAULT_KINDS, type FaultKind } from './faults.ts'
 import { type FaultFigures, faultFigures } from './figures.ts'
-import { type Ground, prepareGround } from './ground.ts'
 import { eventsOf, writeHistory, writePage } from './history-file.ts'
 import { Load } from './load.ts'
 import { Nemesis } from './nemesis.ts'
 import { planFaults } from './schedule.ts'
 import { findStumbles } from './stumbles.ts'
+import { prepareTestbed, type Testbed } from './testbed.ts'
 
 export interface TortureOptions {
   /** The `catenary` program. */
@@ -88,12 +88,12 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
   if (existsSync(directory) && readdirSync(directory).length > 0)
     throw new TortureRefusal(`--data ${directory}: the directory is not empty`)
   mkdirSync(directory, { recursive: true })
-  let ground: Ground | null = null
+  let testbed: Testbed | null = null
   const remove = () => {
     if (isTemporary) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
   }
   try {
-    ground = await prepareGround({
+    testbed = await prepareTestbed({
       directory,
       names: namesOf(options),
       faults: options.faults ?? FAULT_KINDS,
@@ -101,12 +101,12 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
     })
     process.on('exit', remove) // this runs after the disks' own handler has unmounted them
     talk.signal.throwIfAborted()
-    const faults = allowedFaults(options, ground, talk)
+    const faults = allowedFaults(options, testbed, talk)
     const missing = missingPackage('ioredis')
     if (missing !== null) talk.say(`without clients of Redis: ${missing}`)
-    return await onGround(options, { directory, ground, faults }, talk)
+    return await onTestbed(options, { directory, testbed, faults }, talk)
   } finally {
-    await ground?.close()
+    await testbed?.close()
     process.off('exit', remove)
     remove()
   }
@@ -118,7 +118,7 @@ const namesOf = ({ coordinators, servers }: TortureOptions) => [
   ...Array.from({ length: servers }, (_, i) => `n${i + 1}`),
 ]
 
-function allowedFaults({ faults }: TortureOptions, { refused }: Ground, { say }: TortureTalk): FaultKind[] {
+function allowedFaults({ faults }: TortureOptions, { refused }: Testbed, { say }: TortureTalk): FaultKind[] {
   for (const [kind, reason] of refused) {
     if (faults?.includes(kind)) throw new TortureRefusal(`--faults ${kind}: not here: ${reason}`)
     if (faults === null) say(`without ${kind}: ${reason}`)
@@ -128,11 +128,11 @@ function allowedFaults({ faults }: TortureOptions, { refused }: Ground, { say }:
 
 interface Stage {
   readonly directory: string
-  readonly ground: Ground
+  readonly testbed: Testbed
   readonly faults: readonly FaultKind[]
 }
 
-async function onGround(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
+async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
   const { chains, servers, coordinators, transport, entry } = options
   const cluster = await layOutCluster({
     directory: stage.directory,
@@ -144,7 +144,7 @@ async function onGround(options: TortureOptions, stage: Stage, talk: TortureTalk
     replication: Math.min(REPLICATION_MAX, servers),
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
     redis: 'cluster',
-    site: stage.ground.site,
+    site: stage.testbed.site,
   })
   const end = () => void cluster.kill()
   talk.signal.addEventListener('abort', end)
@@ -181,7 +181,7 @@ interface Suffered {
  */
 async function suffered(
   options: TortureOptions,
-  { ground, faults }: Stage,
+  { testbed, faults }: Stage,
   cluster: LocalCluster,
   talk: TortureTalk,
 ): Promise<Suffered> {
@@ -205,7 +205,7 @@ async function suffered(
   const load = await Load.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
   const operator = new LocalOperator(cluster)
   talk.signal.addEventListener('abort', () => void operator.close())
-  const nemesis = new Nemesis({ cluster, operator, ground, rng: rng.fork('victims'), timeUs, say: talk.say })
+  const nemesis = new Nemesis({ cluster, operator, testbed, rng: rng.fork('victims'), timeUs, say: talk.say })
   const problems: string[] = []
   const fromUs = timeUs()
   const endsAt = performance.now() + durationMs
@@ -257,7 +257,7 @@ async function checked(
   await cluster.stop()
   const { events } = history
   talk.say(`checking ${history.operations} operations`)
-  const verdict = await judge(events, {
+  const verdict = await checkHistory(events, {
     signal: talk.signal,
     progress: (count, all) => talk.progress(`checked ${count} of ${all} groups of keys`),
   })

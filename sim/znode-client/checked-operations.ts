@@ -130,8 +130,8 @@ export interface OpenOperation {
 /**
  * Lets the client do the operation, and records the answer.
  *
- * @param stillOpen - removes the operation from those that wait, and says whether the asking client still
- * lives.
+ * @param stillOpen - removes the operation from those that wait, and says whether the asking client is
+ * still alive.
  */
 export async function perform(
   { input, call }: CheckedOperation,

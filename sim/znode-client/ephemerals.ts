@@ -32,7 +32,7 @@ export class Ephemerals {
     throw new Violation(
       'EphemeralOwner',
       session.name,
-      `${path} of session ${hex(id)}, which lives, ${words}`,
+      `${path} of session ${hex(id)}, which is alive, ${words}`,
     )
   }
 

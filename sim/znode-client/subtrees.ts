@@ -11,7 +11,7 @@ const SEQUENTIAL_MAX = 4
 
 /**
  * A few znodes that all clients work on, below a root of their own. Trees below different roots have nothing
- * in common, so the checker judges them one by one. At first the root does not exist, and it may be deleted
+ * in common, so the checker examines them one by one. At first the root does not exist, and it may be deleted
  * again: that is part of the history.
  */
 export class Subtree {

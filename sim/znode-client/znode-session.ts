@@ -72,7 +72,7 @@ export class ZnodeSession {
     return { xid: ++this.#xid, result: call(this.#client) }
   }
 
-  /** Sends a request that no history judges. Errors of the operation are returned as values. */
+  /** Sends a request that is in no history. Errors of the operation are returned as values. */
   async attempt<Result>(
     call: (client: CoordinatorClient) => Promise<Result>,
   ): Promise<{ readonly value: Result; readonly error: null } | { readonly error: CoordinatorError }> {

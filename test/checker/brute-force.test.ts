@@ -8,7 +8,7 @@ import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
 const twist = fc.option(fc.nat(20), { nil: null })
-const judge = (operations: readonly Operation[], partition: boolean) =>
+const examine = (operations: readonly Operation[], partition: boolean) =>
   check(operations, { model: 'transactions', partition }).conclusion
 
 /** Version conditions mean something only where versions are recorded. */
@@ -35,8 +35,8 @@ function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
       const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
       count[expected]++
       if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
-      expect(judge(operations, true)).toBe(expected)
-      expect(judge(operations, false)).toBe(expected)
+      expect(examine(operations, true)).toBe(expected)
+      expect(examine(operations, false)).toBe(expected)
     }),
     { numRuns: runs },
   )
@@ -81,8 +81,8 @@ describe('agrees with trying every order', () => {
         return: 3,
       },
     ]
-    expect(judge(history(3), true)).toBe('linearizable')
-    expect(judge(history(2), true)).toBe('not-linearizable')
+    expect(examine(history(3), true)).toBe('linearizable')
+    expect(examine(history(2), true)).toBe('not-linearizable')
   })
 })
 
@@ -98,7 +98,7 @@ describe('explanations', () => {
           const dependence = new Dependence(operations.map(factsOf))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
-          expect(judge(rest, true)).toBe('linearizable')
+          expect(examine(rest, true)).toBe('linearizable')
         },
       ),
       { numRuns: 1500 },
@@ -115,7 +115,7 @@ describe('explanations', () => {
           seen++
           const smallest = (part.smallest ?? []) as readonly Operation<KvInput, KvOutput>[]
           expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)
-          expect(judge(smallest, true)).toBe('not-linearizable')
+          expect(examine(smallest, true)).toBe('not-linearizable')
           expect(part.longestPrefix.length).toBeLessThan(part.operations.length)
           expect(part.reason).not.toBeNull()
         }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { check } from '../../sim/checker/check.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 
-function judge(name: string) {
+function examine(name: string) {
   const text = readFileSync(new URL(`../../docs/examples/${name}.ndjson`, import.meta.url), 'utf8')
   const { operations, model, initial } = readHistory(text)
   const verdict = check(operations, { model, initial })
@@ -14,14 +14,14 @@ function judge(name: string) {
 
 describe('the histories of the MIT lecture on Raft', () => {
   test('1: the order is Wx1 Rx1 Wx2 Rx2', () => {
-    const { conclusion, longestPrefix, stateAfter } = judge('lecture-1-linearizable')
+    const { conclusion, longestPrefix, stateAfter } = examine('lecture-1-linearizable')
     expect(conclusion).toBe('linearizable')
     expect(longestPrefix).toEqual([0, 3, 1, 2])
     expect(stateAfter).toBe('value "2"')
   })
 
   test('2: a cycle', () => {
-    const { conclusion, reason, smallest } = judge('lecture-2-cycle')
+    const { conclusion, reason, smallest } = examine('lecture-2-cycle')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toBe(
       'read (process C1, 12 to 18) found 1, although read (process C1, 2 to 10) had found the newer 2 before',
@@ -30,11 +30,11 @@ describe('the histories of the MIT lecture on Raft', () => {
   })
 
   test('3: a read of 2 and then of 1, because the two writes overlap', () => {
-    expect(judge('lecture-3-linearizable').conclusion).toBe('linearizable')
+    expect(examine('lecture-3-linearizable').conclusion).toBe('linearizable')
   })
 
   test('4: two clients that see the two writes in different orders', () => {
-    const { conclusion, reason } = judge('lecture-4-two-orders')
+    const { conclusion, reason } = examine('lecture-4-two-orders')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toContain('the other way round')
   })

@@ -14,7 +14,7 @@ function filesIn(folder: string): readonly string[] {
   return readdirSync(`${FOLDER}${folder}`)
 }
 
-function judge(path: string, options: { partition?: boolean } = {}) {
+function examine(path: string, options: { partition?: boolean } = {}) {
   const { operations, model, initial } = readHistory(readFileSync(`${FOLDER}${path}`, 'utf8'))
   return check(operations, { model, initial, ...options }).conclusion
 }
@@ -22,15 +22,15 @@ function judge(path: string, options: { partition?: boolean } = {}) {
 describe('recorded by Jepsen: one register of etcd', () => {
   test.each(filesIn('jepsen-etcd'))('%s', (name) => {
     const isGood = LINEARIZABLE_ETCD.some((number) => name === `etcd_${number}.log`)
-    expect(judge(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
+    expect(examine(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
   })
 })
 
 describe('recorded from key-value stores', () => {
   const files = filesIn('kv')
   const expected = (name: string) => (name.includes('-ok') ? 'linearizable' : 'not-linearizable')
-  test.each(files)('%s, key by key', (name) => expect(judge(`kv/${name}`)).toBe(expected(name)))
+  test.each(files)('%s, key by key', (name) => expect(examine(`kv/${name}`)).toBe(expected(name)))
   test.each(files)('%s, all keys together', (name) =>
-    expect(judge(`kv/${name}`, { partition: false })).toBe(expected(name)),
+    expect(examine(`kv/${name}`, { partition: false })).toBe(expected(name)),
   )
 })

@@ -252,9 +252,9 @@ describe('limits', () => {
       op('a', 103, 104, get('k'), { found: { value: 'x' } }),
     ]
     const limits = { configurationsMax: 1000 }
-    const judge = (last: ReturnType<typeof op>) =>
+    const examine = (last: ReturnType<typeof op>) =>
       check(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).conclusion
-    expect(judge(op('a', 105, 106, get('k'), { found: { value: 'x' } }))).toBe('linearizable')
+    expect(examine(op('a', 105, 106, get('k'), { found: { value: 'x' } }))).toBe('linearizable')
   })
 
   test.each([

@@ -15,7 +15,7 @@ const children = (path: string): ZnodeInput => ({ f: 'children', path })
 const done = (zxid: number, more: object = {}): ZnodeOutput => ({ zxid, error: null, ...more })
 const data = (zxid: number, text: string, version: number): ZnodeOutput => done(zxid, { data: text, version })
 const failed = (zxid: number, error: string): ZnodeOutput => ({ zxid, error })
-const judge = (story: readonly Draft[], partition = true) =>
+const examine = (story: readonly Draft[], partition = true) =>
   check(historyOf(story), { model: 'znodes', partition })
 
 const A1 = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
@@ -71,12 +71,12 @@ describe('right', () => {
     ],
   ])('%s', (_, story) => {
     expect(
-      judge(story)
+      examine(story)
         .parts.map(({ reason }) => reason)
         .filter((reason) => reason !== null),
     ).toEqual([])
-    expect(judge(story).conclusion).toBe('linearizable')
-    expect(judge(story, false).conclusion).toBe('linearizable')
+    expect(examine(story).conclusion).toBe('linearizable')
+    expect(examine(story, false).conclusion).toBe('linearizable')
   })
 })
 
@@ -177,12 +177,12 @@ describe('wrong', () => {
       ],
     ],
   ])('%s', (_, says, story) => {
-    const verdict = judge(story)
+    const verdict = examine(story)
     expect(verdict.conclusion).toBe('not-linearizable')
     const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     expect(wrong?.reason).toMatch(says)
     expect(wrong?.smallest?.length).toBeGreaterThan(0)
-    expect(judge(story, false).conclusion).toBe('not-linearizable')
+    expect(examine(story, false).conclusion).toBe('not-linearizable')
   })
 })
 
@@ -227,7 +227,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
           errors[0] === undefined ? done(zxid, answer) : failed(zxid, errors[0]),
         )
       })
-      const verdict = judge(story, partition)
+      const verdict = examine(story, partition)
       expect(verdict.parts.flatMap(({ reason }) => reason ?? [])).toEqual([])
     }),
     { numRuns: 400 },

@@ -19,14 +19,14 @@ type Wrongs = string[]
 function keepDoing(
   session: Session,
   thing: (client: CoordinatorClient) => Promise<unknown>,
-  judge: (error: unknown) => void = () => {},
+  onError: (error: unknown) => void = () => {},
 ): void {
   session.begin(
     () => thing(session.client),
     (end) => {
-      if ('error' in end) judge(end.error)
+      if ('error' in end) onError(end.error)
       if (session.client.state === 'expired') session.client.renew()
-      session.process.timers.after(PACE_MS, () => keepDoing(session, thing, judge))
+      session.process.timers.after(PACE_MS, () => keepDoing(session, thing, onError))
     },
   )
 }

@@ -75,7 +75,7 @@ export async function chaos(options: {
   if (outcomes.acknowledged.size === before) throw new Error('nothing moves after the faults')
   for (const { process } of sessions) process.crash('done')
   await observer.run(world.scheduler.nowUs + 10_000_000)
-  judge(world, outcomes)
+  examine(world, outcomes)
   return {
     hash: world.trace.hash,
     acknowledged: outcomes.acknowledged.size,
@@ -213,7 +213,7 @@ class Observer {
   }
 }
 
-function judge(world: Ensemble, { acknowledged, asked }: Outcomes): void {
+function examine(world: Ensemble, { acknowledged, asked }: Outcomes): void {
   const leader = world.at(world.leader() ?? '').member
   const belongs = new Set<string>(leader?.raft.memberships.at(-1)?.members.map(({ id }) => id))
   const trees = world.members

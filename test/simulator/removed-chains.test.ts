@@ -13,16 +13,16 @@ async function begin() {
   await cluster.begin()
   const untilChains = async (names: string) =>
     expect(await cluster.until(() => cluster.chains.join() === names && cluster.slotsRest)).toBe(true)
-  const judge = async () => {
+  const examine = async () => {
     await finish(cluster)
     checkStore(cluster)
     expect(cluster.failure).toBeNull()
   }
-  return { cluster, untilChains, judge }
+  return { cluster, untilChains, examine }
 }
 
 test('a removed chain leaves no store, also at a server that was away, and its name is not used again', async () => {
-  const { cluster, untilChains, judge } = await begin()
+  const { cluster, untilChains, examine } = await begin()
   await cluster.seconds(1)
   cluster.server('n3').crash()
   cluster.operator.scaleChains(1)
@@ -35,11 +35,11 @@ test('a removed chain leaves no store, also at a server that was away, and its n
   expect(cluster.servers.map(({ stores }) => [...stores.keys()].join())).toEqual(['c0', 'c0', 'c0'])
   cluster.operator.scaleChains(2)
   await untilChains('c0,c2')
-  await judge()
+  await examine()
 })
 
 test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
-  const { cluster, untilChains, judge } = await begin()
+  const { cluster, untilChains, examine } = await begin()
   const putBack = faultTargetOf(cluster).copyCoordinators('disks')
   cluster.operator.scaleChains(1)
   await untilChains('c0')
@@ -51,5 +51,5 @@ test('a recovery finds the chains that were removed and added since the coordina
   cluster.start('coordinator-1')
   expect(cluster.chains).toEqual(['c0', 'c1'])
   await untilChains('c0,c2')
-  await judge()
+  await examine()
 })

@@ -219,7 +219,7 @@ describe('a simulated log', () => {
 
 describe('the checker of weak reads', () => {
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
-  const judge = () =>
+  const checker = () =>
     new WeakReadChecker('client', new CommittedHistory((_, seq) => history[seq - 1] ?? null))
   const values = (at: number, version: number | null, committed = true) =>
     ({
@@ -233,7 +233,7 @@ describe('the checker of weak reads', () => {
       ],
     }) as const
   const read = (result: ReturnType<typeof values>, floor = 0) =>
-    judge().judge({ chain: C0, keys: [KEY], floor, result })
+    checker().check({ chain: C0, keys: [KEY], floor, result })
 
   test('lets pass what was committed, and what may vanish', () => {
     read(values(1, 1))

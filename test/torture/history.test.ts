@@ -5,12 +5,12 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import { HistoryRecorder, operationsOf } from '../../sim/client/history.ts'
-import { doubtfulIn, judge } from '../../sim/torture/checker.ts'
+import { checkHistory, doubtfulIn } from '../../sim/torture/checker.ts'
 import { faultFigures } from '../../sim/torture/figures.ts'
 import { eventsOf, writeHistory, writePage } from '../../sim/torture/history-file.ts'
 
 const verdictOf = (events: readonly HistoryEvent[]) =>
-  judge(events, { signal: new AbortController().signal, progress: () => {} })
+  checkHistory(events, { signal: new AbortController().signal, progress: () => {} })
 
 let directory = ''
 beforeEach(() => {

@@ -117,9 +117,9 @@ export class EdnReader {
     )
   }
 
-  /** Places only grow, so that each line end is counted once. */
-  #lineAt(place: number): number {
-    for (let end = this.#text.indexOf('\n', this.#countedTo); end >= 0 && end < place; ) {
+  /** Offsets only grow, so that each line end is counted once. */
+  #lineAt(offset: number): number {
+    for (let end = this.#text.indexOf('\n', this.#countedTo); end >= 0 && end < offset; ) {
       this.#line++
       this.#countedTo = end + 1
       end = this.#text.indexOf('\n', this.#countedTo)

@@ -62,7 +62,7 @@ class KeyValueMachine implements Machine {
   readonly step: (state: number, operation: number) => number
   readonly #operations: readonly KvOperation[]
   readonly #keys: readonly string[]
-  readonly #places: readonly (readonly number[])[]
+  readonly #positions: readonly (readonly number[])[]
   readonly #reads: readonly boolean[]
   readonly #after: Int32Array
   readonly #isVersioned: boolean
@@ -74,12 +74,12 @@ class KeyValueMachine implements Machine {
   constructor(operations: readonly KvOperation[], initial: string | null) {
     this.#operations = operations
     this.#keys = [...new Set(operations.flatMap(({ input }) => keysOf(input)))].sort()
-    const places = new Map(this.#keys.map((key, i) => [key, i]))
-    this.#places = operations.map(({ input }) => keysOf(input).map((key) => places.get(key) ?? 0))
+    const positions = new Map(this.#keys.map((key, i) => [key, i]))
+    this.#positions = operations.map(({ input }) => keysOf(input).map((key) => positions.get(key) ?? 0))
     this.#reads = operations.map((operation) => factsOf(operation).isRead)
     this.#after = versionOrder(operations)
     this.#seen = new SeenValues(operations)
-    this.#joinsKeys = this.#places.some((each) => each.length > 1)
+    this.#joinsKeys = this.#positions.some((each) => each.length > 1)
     this.#isVersioned = operations.some(speaksOfVersions)
     const isExact = this.#isVersioned && initial === null
     const cell = this.#cellId({ value: initial, version: 0, isExact })
@@ -97,9 +97,9 @@ class KeyValueMachine implements Machine {
   }
 
   mayNotice(next: number, open: number): boolean {
-    const places = this.#places[open] ?? []
+    const positions = this.#positions[open] ?? []
     if (!this.#joinsKeys && this.#operations[next]?.input.f === 'put') return false
-    if (places.some((place) => this.#places[next]?.includes(place))) return true
+    if (positions.some((position) => this.#positions[next]?.includes(position))) return true
     // An operation on several keys may notice several open operations, which come one after the other before
     // it.
     return this.#joinsKeys && this.#operations[next]?.output === null
@@ -120,20 +120,20 @@ class KeyValueMachine implements Machine {
 
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
-    const places = this.#places[index]
-    if (operation === undefined || places === undefined) return IMPOSSIBLE
+    const positions = this.#positions[index]
+    if (operation === undefined || positions === undefined) return IMPOSSIBLE
     const now = this.#states.value(state)
     const before = new Map(
-      places.map((place) => [this.#keys[place] ?? '', this.#cells.value(now[place] ?? 0)]),
+      positions.map((position) => [this.#keys[position] ?? '', this.#cells.value(now[position] ?? 0)]),
     )
     const after = stepKeyValue(before, operation.input, operation.output, this.#isVersioned)
     if (after === null) return IMPOSSIBLE
     if (after === before) return state
     const next = now.slice()
-    for (const place of places) {
-      const key = this.#keys[place] ?? ''
+    for (const position of positions) {
+      const key = this.#keys[position] ?? ''
       const cell = after.get(key)
-      if (cell !== undefined && cell !== before.get(key)) next[place] = this.#cellId(this.#told(key, cell))
+      if (cell !== undefined && cell !== before.get(key)) next[position] = this.#cellId(this.#told(key, cell))
     }
     return this.#stateId(next)
   }

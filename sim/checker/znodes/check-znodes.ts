@@ -1,7 +1,7 @@
 /**
- * Judges znodes: writes are linearizable, and reads are in order for each session (ZooKeeper §2.3). Every
+ * Checks znodes: writes are linearizable, and reads are in order for each session (ZooKeeper §2.3). Every
  * answer names a zxid, so the order need not be searched. It is compared with real time and with the sessions
- * (order.ts), and with a tree that does the writes in that order. Only the places of writes with unknown
+ * (order.ts), and with a tree that does the writes in that order. Only the positions of writes with unknown
  * outcome are searched.
  */
 import { planOf } from '../event-list.ts'

@@ -9,18 +9,18 @@ import { Disk } from './disk.ts'
 import type { FaultKind } from './faults.ts'
 import { Network } from './network.ts'
 
-export interface Ground {
+export interface Testbed {
   /** Faults that this machine does not allow, with the reasons. */
   readonly refused: ReadonlyMap<FaultKind, string>
   readonly network: Network | null
   readonly disks: ReadonlyMap<string, Disk>
   readonly bootIds: BootIds | null
-  /** The place of each process. */
+  /** Where each process runs. */
   site(name: string): LocalSite
   close(): Promise<void>
 }
 
-interface GroundOptions {
+interface TestbedOptions {
   readonly directory: string
   readonly names: readonly string[]
   readonly faults: readonly FaultKind[]
@@ -31,7 +31,7 @@ interface GroundOptions {
  * Prepares what the wanted faults need, as far as this machine allows it. What the machine does not allow is
  * returned, not thrown.
  */
-export async function prepareGround(options: GroundOptions): Promise<Ground> {
+export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> {
   const refused = new Map<FaultKind, string>()
   const tryFor = async <Made>(
     kinds: readonly FaultKind[],
@@ -64,12 +64,12 @@ export async function prepareGround(options: GroundOptions): Promise<Ground> {
   }
 }
 
-function openNetwork({ names, transport }: GroundOptions): Promise<Network> {
+function openNetwork({ names, transport }: TestbedOptions): Promise<Network> {
   if (transport === 'tcp') return Network.open(names)
   throw new Error(`over ${transport} the links between processes are the broker's`)
 }
 
-async function openDisks({ directory, names }: GroundOptions) {
+async function openDisks({ directory, names }: TestbedOptions) {
   const images = join(directory, 'disks')
   mkdirSync(images, { recursive: true })
   await tryOneDisk()
