@@ -16,7 +16,7 @@ import {
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { slotOf } from '../protocol/slots.ts'
 import type { EventLoop, Timer } from '../protocol/timers.ts'
-import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
+import type { Address, Refusal, Transport, TransportEvents } from '../protocol/transport.ts'
 import { cachedAnswer } from './core/delegated-reads.ts'
 import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
 import type { ClientState } from './core/state.ts'
@@ -76,7 +76,7 @@ export class Engine implements ClientOutbox {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
       onDown: (peer, reason) => this.#onDown(peer, reason),
-      onRefused: (_, reason) => this.#onRefused(reason),
+      onRefused: (_, reason, code) => this.#onRefused(reason, code),
     }
   }
 
@@ -84,7 +84,7 @@ export class Engine implements ClientOutbox {
    * Waits for the first map. Resolves with false if no server has told one after `timeoutMs`.
    *
    * @throws {StoreError} `UNAUTHENTICATED`: a server does not believe who we are, or has not proved who it
-   * is. Another try would end the same way.
+   * is. `INCOMPATIBLE_VERSION`: its release is too old or too new. Another try would end the same way.
    */
   start(transport: Transport, timeoutMs: number): Promise<boolean> {
     this.#transport = transport
@@ -238,10 +238,10 @@ export class Engine implements ClientOutbox {
   }
 
   /** Fails `start`. Later refusals count as broken links: the other servers may serve. */
-  #onRefused(reason: string): void {
+  #onRefused(reason: string, code: Refusal): void {
     const waiting = this.#whenReady
     this.#whenReady = null
-    waiting?.refused(new StoreError('UNAUTHENTICATED', `connect: ${reason}`))
+    waiting?.refused(new StoreError(code, `connect: ${reason}`))
   }
 
   #onDown(peer: string, reason: string): void {

@@ -165,11 +165,6 @@ export interface ChangesCommand {
   readonly limit: number
   /** How long to wait if nothing has changed. The server has its own bound. */
   readonly waitMs: Millis
-  /**
-   * Whether the asker heeds `move` in a result. Absent: it does not, and its feed ends where slots leave the
-   * chain or have come to it.
-   */
-  readonly heedsMoves?: boolean
   /** The number of the chain's last move that the asker knows. It only counts if `after` is null. */
   readonly lastMove?: number
 }

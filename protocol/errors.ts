@@ -27,6 +27,8 @@ export const ERRORS = {
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
   /** The server that was asked does not belong to the cluster with which the client began. */
   OTHER_CLUSTER: { outcome: 'definite', retry: 'never' },
+  /** The client and the server have no version of the protocol in common. */
+  INCOMPATIBLE_VERSION: { outcome: 'definite', retry: 'never' },
   /** The credentials are wrong or missing. */
   UNAUTHENTICATED: { outcome: 'definite', retry: 'never' },
   /** This user may not do what he asked for. */

@@ -3,6 +3,7 @@
  * direction of a connection is a hello. If both hellos ask for it, the frames of a proof follow (scram.ts).
  * This file knows nothing about sockets or what a payload means.
  */
+import type { Versions } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
@@ -134,9 +135,12 @@ export class FrameSplitter {
   }
 }
 
-/** The first frame of each side of a connection. */
+/**
+ * The first frame of each side of a connection. Its layout never changes, so that any two releases can tell
+ * each other their versions.
+ */
 export interface Hello {
-  /** The name of the driver. */
+  /** The name of the sender. */
   readonly from: string
   /**
    * The node that the dialler wants; '' if it knows only the address. Any other node closes the connection.
@@ -144,19 +148,16 @@ export interface Hello {
   readonly to: string
   /** Name of the cluster. Nodes of two clusters with the same addresses must not mix. */
   readonly cluster: string
-  /** Whether the driver can be dialled. If not, it is answered over this connection. */
+  /** Whether the sender can be dialled. If not, it is answered over this connection. */
   readonly listens: boolean
   /**
-   * `scram`: the driver proves who it is, and asks the same of the other side. Both sides must say the same.
+   * `scram`: the sender proves who it is, and asks the same of the other side. Both sides must say the same.
    */
   readonly auth: 'none' | 'scram'
+  /** The versions of the protocol that the sender speaks. */
+  readonly versions: Versions
 }
 
-/**
- * The version of all payloads, over every transport. Raise it whenever the old version would misread a
- * payload of the new one. Both sides must have the same.
- */
-export const PROTOCOL_VERSION = 5
 /**
  * The letters "CTNY". Read as a length, the first bytes of HTTP, TLS, RESP or ZooKeeper cannot pass for a
  * hello.
@@ -169,9 +170,9 @@ const FLAGS = { listens: 1, scram: 2 } as const
 
 export function encodeHello(hello: Hello): Uint8Array {
   const texts = [hello.from, hello.to, hello.cluster].map((text) => new TextEncoder().encode(text))
-  const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES))
+  const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES + 1))
   writeFrameHeader(payload, 0, MAGIC)
-  payload[4] = PROTOCOL_VERSION
+  payload[4] = hello.versions.newest
   payload[5] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
   let at = FIXED_BYTES
   for (const text of texts) {
@@ -180,16 +181,13 @@ export function encodeHello(hello: Hello): Uint8Array {
     payload.set(text, at + 1)
     at += 1 + text.length
   }
+  payload[at] = hello.versions.oldest
   return payload
 }
 
-/** @throws {FrameError} the payload is no hello, or one of another protocol version. */
+/** @throws {FrameError} the payload is no hello. */
 export function decodeHello(payload: Uint8Array): Hello {
   if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
-  const version = payload[4] ?? 0
-  if (version !== PROTOCOL_VERSION) {
-    throw new FrameError(`protocol version ${version}; this node speaks version ${PROTOCOL_VERSION}`)
-  }
   const flags = payload[5] ?? 0
   if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0)
     throw new FrameError('hello has flags that nobody knows')
@@ -201,10 +199,12 @@ export function decodeHello(payload: Uint8Array): Hello {
     texts.push(new TextDecoder().decode(payload.subarray(at + 1, end)))
     at = end
   }
-  if (at !== payload.length) throw new FrameError('hello has bytes after its end')
+  if (at + 1 < payload.length) throw new FrameError('hello has bytes after its end')
+  const newest = payload[4] ?? 0
+  const versions = { oldest: payload[at] ?? newest, newest } // a hello without a range names one version
   const [from = '', to = '', cluster = ''] = texts
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
-  return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth }
+  return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth, versions }
 }
 
 function readU32(bytes: Uint8Array, at: number): number {

@@ -46,6 +46,11 @@ export interface Transport {
   send(to: string, payload: Uint8Array): boolean
   /** Returns how many bytes wait for this peer. A sender can hold back, so that the link does not break. */
   waitingBytes(to: string): number
+  /**
+   * Returns the version of the protocol that was agreed with a peer. Until the peer has been heard, it is the
+   * oldest version of this build.
+   */
+  versionOf(peer: string): number
   /** Stops or resumes reading from a peer that has dialled us. Absent: this network cannot do that. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
@@ -64,6 +69,9 @@ export interface Transport {
   /** Writes what is queued if the peers still read, and closes every link and handle. No event follows. */
   close(): PromiseLike<void>
 }
+
+/** Why two nodes refuse each other: one has not proved who it is, or they have no version in common. */
+export type Refusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
  * Events of a transport. They never come from inside one of its own methods, so a handler may use the
@@ -87,10 +95,10 @@ export interface TransportEvents {
   /** A link to or from this peer is up. */
   onUp?(peer: string): void
   /**
-   * This peer does not believe who we are, or is not the right one. `onDown` follows. Another try helps only
-   * after somebody has changed something.
+   * A link to this peer cannot be made. `onDown` follows. Another try helps only after somebody has changed
+   * something.
    */
-  onRefused?(peer: string, reason: string): void
+  onRefused?(peer: string, reason: string, code: Refusal): void
   /**
    * Somebody has sent bytes that are not ours, or not for us. The connection was closed. One line in the log
    * is enough.

@@ -297,7 +297,7 @@ export class ChangeFollower {
       waitMs: WAIT_MS,
       map: mapOf(store, () => []), // the probes add the chains
       askChanges: (chain, command) =>
-        ask<ChangesResult>(store, (done) => store.changes(chain, { heedsMoves: true, ...command }, done)),
+        ask<ChangesResult>(store, (done) => store.changes(chain, command, done)),
       // This feed begins without a snapshot.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
       readMembers: async function* () {},

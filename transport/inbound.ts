@@ -3,6 +3,7 @@ import { ANYBODY, type Principal } from '../protocol/access.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
+import { commonVersion, mismatchText, type Versions } from '../protocol/versions.ts'
 import type { Certificates } from './certificates.ts'
 import type { Gate, GateVisit } from './gate.ts'
 import type { HeldBytes } from './held-bytes.ts'
@@ -26,6 +27,7 @@ interface InboundOptions {
   /** The name of the listening node. */
   readonly self: string
   readonly cluster: string
+  readonly versions: Versions
   readonly limits: TransportLimits
   readonly flusher: IterationFlusher
   readonly helloTimeoutMs: number
@@ -46,7 +48,6 @@ interface InboundOptions {
 export class Inbound {
   readonly connection: TcpConnection
   readonly #options: InboundOptions
-  #hello: Hello | null = null
   #principal = ANYBODY
   #visit: GateVisit | null = null
 
@@ -71,7 +72,7 @@ export class Inbound {
 
   /** The name in its hello; empty before the hello. */
   get peer(): string {
-    return this.#hello?.from ?? ''
+    return this.connection.hello?.from ?? ''
   }
 
   get socket(): Socket {
@@ -80,7 +81,7 @@ export class Inbound {
 
   /** Whether the other side can be dialled. */
   get listens(): boolean {
-    return this.#hello?.listens ?? false
+    return this.connection.hello?.listens ?? false
   }
 
   /** The sender, as soon as the connection was accepted. */
@@ -89,12 +90,12 @@ export class Inbound {
   }
 
   #onHello(hello: Hello): void {
-    const { self, cluster, gate, socket, events } = this.#options
+    const { self, cluster, versions, gate, socket, events } = this.#options
     const to = isNodeId(hello.from) ? hello.from : ''
-    const own: Hello = { from: self, to, cluster, listens: true, auth: gate === null ? 'none' : 'scram' }
-    // Answer also somebody who is refused, so that his log can name this node.
+    const auth = gate === null ? 'none' : 'scram'
+    const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
+    // Answer a peer that is refused, too, so that its log can name this node and its versions.
     this.connection.sendHello(own)
-    this.#hello = hello
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)
     if (gate === null) return this.#enterUnasked()
@@ -131,6 +132,8 @@ export class Inbound {
 }
 
 function mismatchOf(theirs: Hello, own: Hello): string | null {
+  if (commonVersion(own.versions, theirs.versions) === null)
+    return mismatchText(own.versions, theirs.from, theirs.versions)
   if (theirs.auth === own.auth) return null
   return own.auth === 'scram'
     ? 'offers no proof of who it is: it has neither credentials nor the secret of the cluster'

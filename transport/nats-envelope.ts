@@ -1,13 +1,17 @@
 /**
  * The envelope that the nats transport puts around a payload. A broker neither keeps a link nor says what it
  * lost. So each message names its sender, the incarnation of the sender's stream to this peer, and its number
- * in that incarnation. That is enough to notice a loss and to drop late messages.
+ * in that incarnation. That is enough to notice a loss and to drop late messages. The layout never changes, so
+ * that any two releases can tell each other their versions.
  */
 
-import { FrameError, PROTOCOL_VERSION } from '../protocol/frame.ts'
+import { FrameError } from '../protocol/frame.ts'
+import type { Versions } from '../protocol/versions.ts'
 
 export interface Envelope {
   readonly from: string
+  /** The versions of the protocol that the sender speaks. There is no hello that could tell them. */
+  readonly versions: Versions
   /**
    * A random number. The sender draws a new one when its stream to this peer starts or has lost something.
    */
@@ -22,22 +26,16 @@ export interface Envelope {
   readonly fragment: Uint8Array
 }
 
-/**
- * Rises with the version of the payloads inside, because nothing else tells it to the receiver. Envelopes
- * were at version 1 when payloads were at 4.
- */
-export const ENVELOPE_VERSION = PROTOCOL_VERSION - 3
-const FIXED_BYTES = 27
+/** What all fragments of a message have in common. */
+type Head = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
+
+const FIXED_BYTES = 28
 /** A message with more fragments is not ours. It would need a broker that carries less than 1 KiB. */
 const FRAGMENTS_MAX = 65_536
 const NO_BYTES = new Uint8Array(0)
 
 /** Cuts a payload so that each envelope, its header included, has at most `payloadBytesMax` bytes. */
-export function encodeMessage(
-  head: { readonly from: string; readonly incarnation: number; readonly id: number },
-  payload: Uint8Array,
-  payloadBytesMax: number,
-): Uint8Array[] {
+export function encodeMessage(head: Head, payload: Uint8Array, payloadBytesMax: number): Uint8Array[] {
   const room = Math.max(1, payloadBytesMax - FIXED_BYTES - head.from.length)
   const count = Math.max(1, Math.ceil(payload.length / room))
   const envelopes: Uint8Array[] = []
@@ -48,34 +46,33 @@ export function encodeMessage(
   return envelopes
 }
 
-export const encodeBye = (head: {
-  readonly from: string
-  readonly incarnation: number
-  readonly id: number
-}) => encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
+export const encodeBye = (head: Head) =>
+  encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
 
 function encodeEnvelope(envelope: Envelope): Uint8Array {
   const { from, fragment } = envelope
   const start = FIXED_BYTES + from.length
   const bytes = new Uint8Array(start + fragment.length)
   const view = new DataView(bytes.buffer)
-  bytes[0] = ENVELOPE_VERSION
+  bytes[0] = envelope.versions.newest
   bytes[1] = envelope.bye ? 1 : 0
   bytes[2] = from.length
   view.setFloat64(3, envelope.incarnation)
   view.setFloat64(11, envelope.id)
   view.setUint32(19, envelope.index)
   view.setUint32(23, envelope.count)
+  bytes[27] = envelope.versions.oldest
   for (let at = 0; at < from.length; at++) bytes[FIXED_BYTES + at] = from.charCodeAt(at)
   bytes.set(fragment, start)
   return bytes
 }
 
-/** @throws {FrameError} the bytes are no envelope, or one of another version. */
+/** @throws {FrameError} the bytes are no envelope. */
 export function decodeEnvelope(bytes: Uint8Array): Envelope {
   const start = FIXED_BYTES + (bytes[2] ?? 0)
-  if (bytes.length < start || bytes[0] !== ENVELOPE_VERSION)
-    throw new FrameError('not an envelope of this version')
+  const versions = { oldest: bytes[27] ?? 0, newest: bytes[0] ?? 0 }
+  if (bytes.length < start || versions.oldest > versions.newest)
+    throw new FrameError('not an envelope, or one of a release before 0.3.0')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [incarnation, id] = [view.getFloat64(3), view.getFloat64(11)]
   const [index, count] = [view.getUint32(19), view.getUint32(23)]
@@ -83,5 +80,14 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
     throw new FrameError('bad message number')
   if (index >= count || count > FRAGMENTS_MAX) throw new FrameError(`bad fragment ${index} of ${count}`)
   const from = String.fromCharCode(...bytes.subarray(FIXED_BYTES, start))
-  return { from, incarnation, id, index, count, bye: bytes[1] === 1, fragment: bytes.subarray(start) }
+  return {
+    from,
+    versions,
+    incarnation,
+    id,
+    index,
+    count,
+    bye: bytes[1] === 1,
+    fragment: bytes.subarray(start),
+  }
 }

@@ -1,8 +1,9 @@
 import { FrameError } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
+import { commonVersion, type Versions } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
-/** Earlier lives of a stream that are remembered, to recognise their late messages. */
+/** Earlier incarnations of a stream that are remembered, to recognise their late messages. */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
 const FORGET_MS = 10 * 60_000
@@ -15,6 +16,8 @@ interface InboxEvents {
   /** @param left - whether the sender has said that it leaves. */
   onDown(from: string, reason: string, left: boolean): void
   onProtocolError(reason: string): void
+  /** The sender has no version in common with us. Its message is dropped. */
+  onIncompatible(envelope: Envelope): void
 }
 
 interface Partial {
@@ -26,6 +29,8 @@ interface Partial {
 
 interface Sender {
   incarnation: number
+  /** The newest version of the protocol that both of us speak. */
+  version: number
   readonly retired: number[]
   /** The number expected next. */
   next: number
@@ -45,10 +50,12 @@ interface Sender {
 export class NatsInbox {
   readonly #senders = new Map<string, Sender>()
   readonly #frameBytesMax: number
+  readonly #versions: Versions
   readonly #events: InboxEvents
   #partialBytes = 0
 
-  constructor(frameBytesMax: number, events: InboxEvents) {
+  constructor(frameBytesMax: number, versions: Versions, events: InboxEvents) {
+    this.#versions = versions
     this.#frameBytesMax = frameBytesMax
     this.#events = events
   }
@@ -56,22 +63,35 @@ export class NatsInbox {
   accept(bytes: Uint8Array, nowMs: number): void {
     try {
       const envelope = decodeEnvelope(bytes)
-      const sender = this.#senders.get(envelope.from) ?? this.#meet(envelope)
+      const version = commonVersion(this.#versions, envelope.versions)
+      if (version === null) return this.#onIncompatible(envelope)
+      const sender = this.#senders.get(envelope.from) ?? this.#meet(envelope, version)
       sender.heardMs = nowMs
       if (envelope.index > 0) this.#onFollower(sender, envelope)
-      else this.#onFirst(sender, envelope)
+      else this.#onFirst(sender, envelope, version)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.#events.onProtocolError(error.message)
     }
   }
 
-  #meet({ from, incarnation }: Envelope): Sender {
-    if (!isNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
+  /** Returns the version that was agreed with a sender; null if it has not been heard. */
+  versionOf(from: string): number | null {
+    return this.#senders.get(from)?.version ?? null
+  }
+
+  #onIncompatible(envelope: Envelope): void {
+    checkSender(envelope.from)
+    if (envelope.index === 0) this.#events.onIncompatible(envelope)
+  }
+
+  #meet({ from, incarnation }: Envelope, version: number): Sender {
+    checkSender(from)
     // The stream may have begun before we heard it. Nothing that we have seen is lost, so nobody gets a
     // report.
     const sender: Sender = {
       incarnation,
+      version,
       retired: [],
       next: 0,
       interrupted: false,
@@ -83,7 +103,7 @@ export class NatsInbox {
     return sender
   }
 
-  #onFirst(sender: Sender, envelope: Envelope): void {
+  #onFirst(sender: Sender, envelope: Envelope, version: number): void {
     const { from, incarnation, id } = envelope
     // it is late: a newer incarnation has been heard
     if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
@@ -93,6 +113,7 @@ export class NatsInbox {
       this.#events.onDown(from, 'it has left', true)
       return
     }
+    sender.version = version // it may have restarted with another release
     this.#noteLoss(sender, envelope)
     sender.next = id + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)
@@ -197,6 +218,10 @@ export class NatsInbox {
       }
     }
   }
+}
+
+function checkSender(from: string): void {
+  if (!isNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
 }
 
 function join(partial: Partial): Uint8Array {

@@ -4,9 +4,10 @@ import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { mismatchText, VERSIONS, type Versions } from '../protocol/versions.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { connectNats } from './nats-connect.ts'
-import { encodeBye, encodeMessage } from './nats-envelope.ts'
+import { type Envelope, encodeBye, encodeMessage } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
 import { withoutSecrets } from './nats-url.ts'
 
@@ -26,6 +27,8 @@ interface NatsOptions {
   readonly limits?: Partial<TransportLimits>
   /** Time for the first connection and for each later try. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
+  /** Default: `VERSIONS`. */
+  readonly versions?: Versions
 }
 
 const CLOSE_GRACE_MS = 500
@@ -69,6 +72,7 @@ class NatsTransport implements Transport {
   readonly self: string
   readonly #options: NatsOptions
   readonly #limits: TransportLimits
+  readonly #versions: Versions
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
   readonly #flusher = new IterationFlusher()
@@ -93,8 +97,9 @@ class NatsTransport implements Transport {
     this.#options = options
     this.#connection = connection
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits }
+    this.#versions = options.versions ?? VERSIONS
     const { events } = options
-    this.#inbox = new NatsInbox(this.#limits.frameBytesMax, {
+    this.#inbox = new NatsInbox(this.#limits.frameBytesMax, this.#versions, {
       onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
       onUp: (from) => events.onUp?.(from),
       onDown: (from, reason, left) => {
@@ -102,6 +107,7 @@ class NatsTransport implements Transport {
         events.onDown(from, reason)
       },
       onProtocolError: (reason) => this.#onProtocolError(reason),
+      onIncompatible: (envelope) => this.#onIncompatible(envelope),
     })
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
     void this.#watch().catch(rethrow)
@@ -109,7 +115,7 @@ class NatsTransport implements Transport {
 
   async subscribe(): Promise<void> {
     const { cluster, self } = this.#options
-    this.#connection.subscribe(`catenary.${cluster}.node.${self}`, {
+    this.#connection.subscribe(this.#subjectOf(self), {
       callback: (error, message) => this.#guard(() => this.#onMessage(error, message)),
     })
     this.#connection.subscribe(`catenary.${cluster}.gone.${self}.*`, {
@@ -147,6 +153,30 @@ class NatsTransport implements Transport {
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
   }
 
+  /**
+   * Answers a peer that has no version in common with us by a bye, which tells it our versions. A bye is not
+   * answered, or the two would never stop.
+   */
+  #onIncompatible({ from, versions, bye }: Envelope): void {
+    const reason = mismatchText(this.#versions, from, versions)
+    this.#onProtocolError(reason)
+    if (!bye) {
+      const head = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
+      return this.#connection.publish(this.#subjectOf(from), encodeBye(head))
+    }
+    this.#endStream(from)
+    this.#options.events.onRefused?.(from, reason, 'INCOMPATIBLE_VERSION')
+    this.#options.events.onDown(from, reason)
+  }
+
+  #subjectOf(node: string): string {
+    return `catenary.${this.#options.cluster}.node.${node}`
+  }
+
+  versionOf(peer: string): number {
+    return this.#inbox.versionOf(peer) ?? this.#versions.oldest
+  }
+
   /** All peers share one connection. */
   waitingBytes(): number {
     return this.#queueBytes + this.#unconfirmedBytes
@@ -170,7 +200,7 @@ class NatsTransport implements Transport {
 
   #startStream(peer: string): Stream | null {
     if (!isNodeId(peer)) return null
-    const subject = `catenary.${this.#options.cluster}.node.${peer}`
+    const subject = this.#subjectOf(peer)
     const stream: Stream = {
       peer,
       subject,
@@ -217,7 +247,12 @@ class NatsTransport implements Transport {
   #publish(stream: Stream, payload: Uint8Array): void {
     const { cluster, self } = this.#options
     const reply = `catenary.${cluster}.gone.${self}.${stream.incarnation}`
-    const head = { from: self, incarnation: stream.incarnation, id: stream.nextId++ }
+    const head = {
+      from: self,
+      versions: this.#versions,
+      incarnation: stream.incarnation,
+      id: stream.nextId++,
+    }
     for (const envelope of encodeMessage(head, payload, this.#payloadBytesMax)) {
       this.#unconfirmedBytes += envelope.length
       this.#connection.publish(stream.subject, envelope, { reply })
@@ -306,7 +341,8 @@ class NatsTransport implements Transport {
 
   async #sayBye(): Promise<void> {
     for (const { subject, incarnation, nextId } of this.#streams.values()) {
-      this.#connection.publish(subject, encodeBye({ from: this.self, incarnation, id: nextId }))
+      const head = { from: this.self, versions: this.#versions, incarnation, id: nextId }
+      this.#connection.publish(subject, encodeBye(head))
     }
     let timer: NodeJS.Timeout | undefined
     const grace = new Promise<void>((resolve) => {

@@ -1,5 +1,6 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
+import type { Versions } from '../protocol/versions.ts'
 import { withoutSecrets } from './nats-url.ts'
 import type { Credentials } from './node-scram.ts'
 import { openTcpDial } from './tcp-dial.ts'
@@ -20,6 +21,8 @@ export interface OpenTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
+  /** Default: `VERSIONS`. */
+  readonly versions?: Versions
 }
 
 /**

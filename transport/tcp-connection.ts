@@ -96,9 +96,8 @@ export class TcpConnection {
   #readBytes = 0
   /** The time that payloads have taken since the last pause. */
   #readMs = 0
-  #isOfServer = false
   #isPaused = false
-  #greeted = false
+  #hello: Hello | null = null
   /** The name of the remote; null until payloads may come. */
   #peer: string | null = null
   #principal = ANYBODY
@@ -136,7 +135,7 @@ export class TcpConnection {
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
     this.#held = options.held ?? null
     this.#helloTimer = setTimeout(
-      () => this.#fail(`no ${this.#greeted ? 'proof' : 'hello'} within ${options.helloTimeoutMs} ms`),
+      () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
       options.helloTimeoutMs,
     )
     socket.setNoDelay(true)
@@ -148,6 +147,11 @@ export class TcpConnection {
     )
     socket.on('error', (error) => this.#fail(tlsFailureText(error)))
     socket.on('close', () => this.#fail('closed'))
+  }
+
+  /** The hello of the remote; null until it has come. */
+  get hello(): Hello | null {
+    return this.#hello
   }
 
   /** Sends the hello at once. It must be the first frame. */
@@ -298,7 +302,7 @@ export class TcpConnection {
       for (let payload = this.#splitter.next(); payload !== null; payload = this.#splitter.next()) {
         payloads++
         if (this.#peer !== null) this.#receiver.onPayload(this.#peer, payload, this.#principal)
-        else if (this.#greeted) this.#events.onProof(payload)
+        else if (this.#hello !== null) this.#events.onProof(payload)
         else this.#onHello(decodeHello(payload))
         if (this.#over) return // the handler may have closed this connection
       }
@@ -307,15 +311,15 @@ export class TcpConnection {
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#greeted ? null : tlsDriverIn(chunk)) ?? error.message)
+      this.refuse((this.#hello === null ? tlsDriverIn(chunk) : null) ?? error.message)
     }
   }
 
   #takeBreak(bytes: number, tookMs: number): void {
     this.#readBytes += bytes
     this.#readMs += tookMs
-    if (this.#readBytes < READ_ITERATION_BYTES || (this.#isOfServer && this.#readMs < SERVER_ITERATION_MS))
-      return
+    if (this.#readBytes < READ_ITERATION_BYTES) return
+    if (this.#hello?.listens === true && this.#readMs < SERVER_ITERATION_MS) return
     this.#readBytes = 0
     this.#readMs = 0
     this.#socket.pause()
@@ -349,8 +353,7 @@ export class TcpConnection {
   }
 
   #onHello(hello: Hello): void {
-    this.#greeted = true
-    this.#isOfServer = hello.listens
+    this.#hello = hello
     this.#helloTimer.refresh()
     this.#events.onHello(hello)
   }

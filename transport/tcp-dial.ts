@@ -1,9 +1,11 @@
 /** The dialling side of tcp: one link for each peer whose address is known. tcp.ts adds the listener. */
+
 import { ANYBODY, MEMBER } from '../protocol/access.ts'
 import { addressText } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
-import type { Address, Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
+import type { Address, Refusal, Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { commonVersion, mismatchText, VERSIONS, type Versions } from '../protocol/versions.ts'
 import { backoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
 import { DiallerProof } from './dialler-proof.ts'
@@ -31,6 +33,8 @@ export interface TcpOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
+  /** Default: `VERSIONS`. */
+  readonly versions?: Versions
 }
 
 /** The options and helpers that all links of one node share. */
@@ -38,6 +42,7 @@ interface Dialler extends TcpOptions {
   /** Whether this node can be dialled, too. */
   readonly listens: boolean
   readonly limits: TransportLimits
+  readonly versions: Versions
   readonly flusher: IterationFlusher
   /** Null: nothing is proved. */
   readonly prover: Prover | null
@@ -66,6 +71,7 @@ export class TcpDialTransport implements Transport {
     this.dialler = {
       ...options,
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
+      versions: options.versions ?? VERSIONS,
       flusher: new IterationFlusher(),
       prover: options.credentials === undefined ? null : new Prover(options.credentials),
     }
@@ -78,6 +84,16 @@ export class TcpDialTransport implements Transport {
 
   waitingBytes(to: string): number {
     return this.links.get(to)?.waitingBytes ?? 0
+  }
+
+  versionOf(peer: string): number {
+    return this.agreedWith(this.links.get(peer)?.versions ?? null)
+  }
+
+  /** @param theirs - null if the peer has not been heard. */
+  protected agreedWith(theirs: Versions | null): number {
+    const ours = this.dialler.versions
+    return (theirs === null ? null : commonVersion(ours, theirs)) ?? ours.oldest
   }
 
   flush(): void {
@@ -172,6 +188,11 @@ class TcpLink {
     return this.#up && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
   }
 
+  /** The versions that the peer speaks; null while the link is down. */
+  get versions(): Versions | null {
+    return this.#up ? (this.#connection?.hello?.versions ?? null) : null
+  }
+
   send(payload: Uint8Array): boolean {
     if (this.#up && this.#connection !== null) return this.#connection.send(payload)
     const { queueBytesMax } = this.#dialler.limits
@@ -200,19 +221,27 @@ class TcpLink {
   }
 
   #dial(): void {
-    const { self, cluster, listens, prover, tls = null, limits, flusher, events } = this.#dialler
+    const { self, cluster, listens, prover, tls = null, limits, versions, flusher, events } = this.#dialler
     const peer = this.#peer
     const to = isAlias(peer) ? '' : peer
-    const own: Hello = { from: self, to, cluster, listens, auth: prover === null ? 'none' : 'scram' }
+    const own: Hello = {
+      from: self,
+      to,
+      cluster,
+      listens,
+      versions,
+      auth: prover === null ? 'none' : 'scram',
+    }
     const remote = addressText(this.address)
     const socket = dialSocket(this.address, tls)
     if (this.#dialler.unref) socket.unref()
     socket.once('error', (error) => {
-      if (isTlsRefusal(error)) events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`)
+      if (isTlsRefusal(error))
+        events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
       const mistake = tlsDriverIn(chunk)
-      if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`)
+      if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {
       limits,
@@ -236,7 +265,11 @@ class TcpLink {
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
     if (own.to !== '' && hello.from !== own.to)
       return connection.refuse(`is "${hello.from}", not "${own.to}"`)
-    if (hello.auth !== own.auth) return this.#refuse(connection, mismatchOf(hello))
+    if (commonVersion(own.versions, hello.versions) === null) {
+      const reason = mismatchText(own.versions, hello.from, hello.versions)
+      return this.#refuse(connection, reason, 'INCOMPATIBLE_VERSION')
+    }
+    if (hello.auth !== own.auth) return this.#refuse(connection, authMismatch(hello), 'UNAUTHENTICATED')
     if (prover === null) return this.#accept(connection)
     this.#proof = new DiallerProof({
       prover,
@@ -244,13 +277,14 @@ class TcpLink {
       hellos: { dialler: own, listener: hello },
       events: {
         onProved: () => this.#accept(connection),
-        onRefused: (reason) => this.#refuse(connection, `as user "${prover.user}": ${reason}`),
+        onRefused: (reason) =>
+          this.#refuse(connection, `as user "${prover.user}": ${reason}`, 'UNAUTHENTICATED'),
       },
     })
   }
 
-  #refuse(connection: TcpConnection, reason: string): void {
-    this.#dialler.events.onRefused?.(this.#peer, reason)
+  #refuse(connection: TcpConnection, reason: string, code: Refusal): void {
+    this.#dialler.events.onRefused?.(this.#peer, reason, code)
     connection.refuse(reason)
   }
 
@@ -305,7 +339,7 @@ class TcpLink {
   }
 }
 
-const mismatchOf = ({ auth, from }: Hello): string =>
+const authMismatch = ({ auth, from }: Hello): string =>
   auth === 'scram'
     ? `"${from}" asks who we are: give a user and his password, or the secret of the cluster`
     : `"${from}" asks nobody who he is, so it cannot prove who it is: start it with the secret of the cluster, or connect without credentials`

@@ -126,6 +126,11 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     return (this.links.get(to) ?? this.#inbound.get(to)?.connection)?.waitingBytes ?? 0
   }
 
+  override versionOf(peer: string): number {
+    if (this.links.has(peer)) return super.versionOf(peer)
+    return this.agreedWith(this.#inbound.get(peer)?.connection.hello?.versions ?? null)
+  }
+
   setPaused(peer: string, isPaused: boolean): void {
     this.#inbound.get(peer)?.connection.setPaused(isPaused)
   }
@@ -148,6 +153,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
       socket,
       self: this.self,
       cluster,
+      versions: this.dialler.versions,
       limits: this.dialler.limits,
       flusher: this.dialler.flusher,
       helloTimeoutMs,

@@ -93,10 +93,6 @@ function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean
     return true
   }
   const page = pageAfter(replica, waiting)
-  if (page === null) {
-    out.reply(waiting.request, moved(replica))
-    return true
-  }
   if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
     waiting.after = page.next
     return false
@@ -132,17 +128,8 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
  * An asker that does not know how feeds are joined might show a key's last change in the old chain after its
  * first one in the new chain.
  */
-const moved = ({ chain }: Replica): Failure =>
-  failure(
-    'POSITION_LOST',
-    `watch: slots were moved between ${chain} and another chain, and this client does not know how to go on; start again with what there is now (watch with snapshot: true)`,
-  )
-
-/**
- * Takes whole entries, so that a transaction is shown in one page. A page ends where slots move.
- * @returns null if the next entry moves slots, and the asker would not heed it.
- */
-function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult | null {
+/** Takes whole entries, so that a transaction is shown in one page. A page ends where slots move. */
+function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult {
   const { log, limits, waitingChanges } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
@@ -156,11 +143,6 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
     if (entry === null) break
     const { epoch } = entry
     move = feedMoveAt(entry)
-    if (move !== null && command.heedsMoves !== true) {
-      if (next === after) return null
-      move = null
-      break
-    }
     next = { epoch, seq: entry.seq }
     lookedAt += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
     if (move !== null) break

@@ -91,7 +91,6 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   const check = new StreamCheck({
     connection,
     cluster,
-    feed: options.feed,
     warn: (facts, text) => logger.warn(facts, text),
   })
   let connected = true

@@ -7,15 +7,12 @@ const TIMEOUT_MS = 2_000
 interface StreamCheckOptions {
   readonly connection: NatsConnection
   readonly cluster: string
-  /** Whether the gateway publishes changes. */
-  readonly feed: boolean
   readonly warn: (facts: object, text: string) => void
 }
 
 /**
  * Warns about each harmful stream once. A stream acknowledges whatever it stores. If it covers the subjects
- * of requests, clients get that acknowledgement before the gateway's answer. Streams over the feed's former
- * subjects no longer store anything.
+ * of requests, clients get that acknowledgement before the gateway's answer.
  */
 export class StreamCheck {
   readonly #options: StreamCheckOptions
@@ -33,20 +30,13 @@ export class StreamCheck {
   }
 
   async #look(): Promise<void> {
-    const { cluster, feed } = this.#options
+    const { cluster } = this.#options
     const base = `catenary.${cluster}`
     try {
       const answering = await this.#streamsOver(`${base}.kv.*`)
       const advice = `let it keep ${base}.feed.> alone`
       for (const stream of answering)
         this.#tell(stream, `a stream answers requests in place of the gateway: ${advice}`)
-      if (!feed) return
-      const [former, current] = [
-        await this.#streamsOver(`${base}.kv.feed.>`),
-        await this.#streamsOver(`${base}.feed.>`),
-      ]
-      for (const stream of former.filter((name) => !current.includes(name) && !answering.includes(name)))
-        this.#tell(stream, `a stream keeps subjects on which changes are no longer published: ${advice}`)
     } catch (error) {
       // Nobody answers without JetStream, or while the broker is away. Without permission, do not ask again.
       if (error instanceof NatsError && error.isPermissionError()) this.close()

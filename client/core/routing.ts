@@ -1,4 +1,4 @@
-import { type ChainConfig, hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ClusterMap, Readers } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { asServerId } from '../../protocol/ids.ts'
@@ -88,11 +88,6 @@ export class Routing {
   endOf(chain: ChainId | null): number | null {
     const config = chain === null ? undefined : this.#chains.get(chain)?.config
     return config?.removed ? (config.givenUpTo ?? 0) : null
-  }
-
-  /** Whether slots have ever moved, or are about to. All servers know how then. */
-  get hasMoves(): boolean {
-    return [...this.#chains.values()].some(({ config }) => hasMoves(config))
   }
 
   route(chain: ChainId): ChainRoute | null {

@@ -48,8 +48,6 @@ export interface Request {
   /** How often it went to another replica at once since it last waited. */
   hops: number
   backoffs: number
-  /** Whether the latest try of a watch said that it heeds moves of slots. */
-  heedsMoves: boolean
   /** Servers that no longer keep the position to watch from. */
   lostAt: readonly string[]
   session: ChainSession<Request> | null
@@ -180,7 +178,6 @@ export const createRequest = (
   epoch: NO_EPOCH,
   hops: 0,
   backoffs: 0,
-  heedsMoves: false,
   lostAt: NOBODY,
   session: null,
   sessionId: null,

@@ -262,8 +262,6 @@ function onSessionExpired(state: ClientState, request: Request, out: ClientOutbo
  */
 function onPositionLost(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   const { chain, server } = request
-  // The server has sent a map with this answer. By the old one, the client could not go on across a move.
-  if (!request.heedsMoves && state.routing.hasMoves) return dispatch(state, request, out)
   if (server !== null) request.lostAt = [...request.lostAt, server]
   const route = chain === null ? null : state.routing.route(chain)
   const other = route?.readers.spread.find((name) => !request.lostAt.includes(name))

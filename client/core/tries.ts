@@ -233,8 +233,6 @@ export function send(state: ClientState, request: Request, server: string, out: 
   request.server = server
   request.sentAtMs = state.nowMs
   const { operation } = request
-  if (operation.type === 'read' && operation.command.type === 'changes')
-    request.heedsMoves = state.routing.hasMoves
   // A `changes` request may wait at the server for `waitMs`, so allow that time before the next try.
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
@@ -262,13 +260,7 @@ function messageOf(state: ClientState, request: Request, call: number): ClientMe
     return { type: 'write', call, chain, identity: identityOf(request), command }
   }
   const { command, consistency } = operation
-  if (command.type === 'changes')
-    return {
-      type: 'changes',
-      call,
-      chain,
-      command: request.heedsMoves ? { heedsMoves: true, ...command } : command,
-    }
+  if (command.type === 'changes') return { type: 'changes', call, chain, command }
   const options =
     consistency.type === 'strong' ? STRONG_READ : { consistency, atLeast: asSeq(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const

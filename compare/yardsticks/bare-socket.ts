@@ -2,11 +2,19 @@
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 
 const HOST = '127.0.0.1'
 const FRAME_BYTES_MAX = 64 * 1024 * 1024
 const READ_BUFFER_BYTES = 256 * 1024
-const HELLO: Hello = { from: 'bare', to: '', cluster: 'bare', listens: false, auth: 'none' }
+const HELLO: Hello = {
+  from: 'bare',
+  to: '',
+  cluster: 'bare',
+  listens: false,
+  auth: 'none',
+  versions: VERSIONS,
+}
 
 type OnPayload = (payload: Uint8Array) => void
 type Send = (frame: Uint8Array) => void

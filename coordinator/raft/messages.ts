@@ -329,11 +329,12 @@ export function toWire(message: RaftMessage): unknown[] {
 
 /**
  * The message that `toWire` made into this array, or `null` for anything else. Shares the bytes, copies none.
+ * Items after the known fields are skipped: a newer release has added them, and they are safe to ignore.
  */
 export function fromWire(array: unknown): RaftMessage | null {
   if (!Array.isArray(array)) return null
   const shape = BY_CODE.get(array[0])
-  if (shape === undefined || array.length !== shape.fields.length + 1) return null
+  if (shape === undefined || array.length <= shape.fields.length) return null
   const named: Record<string, unknown> = { type: shape.type }
   for (const [position, [name, field]] of shape.fields.entries()) {
     const value = field.unpack(array[position + 1])

@@ -2,6 +2,7 @@
  * Encodes messages between the replicas of chains. One payload is for all chains that two servers share. It
  * has its family, and then for each message the chain, the kind, the epoch and the other fields.
  */
+
 import { configFromJson, configToJson } from '../chain-config.ts'
 import type { ChainMessage, MovedItem, SnapshotSession } from '../chain-messages.ts'
 import type { Versioned } from '../commands.ts'
@@ -17,6 +18,7 @@ import {
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
+import { endMessage } from './added-fields.ts'
 import {
   readKey,
   readPosition,
@@ -63,7 +65,6 @@ const KIND = {
   other: 12,
   'slots-request': 13,
   'slots-page': 14,
-  // Builds between releases have used 15 for another message.
   'slots-query': 16,
   'slots-unwritten': 17,
   'expiry-query': 18,
@@ -106,6 +107,7 @@ export function readChainItems(reader: FieldReader): ChainItem[] {
     beginNothing()
     try {
       items.push({ chain, message: readChainMessage(reader) })
+      endMessage(reader)
     } catch (error) {
       throw unreadableIn(chain, error)
     }

@@ -11,14 +11,14 @@ export function writeChangesCommand(to: FieldWriter, command: ChangesCommand): v
   if (command.after !== null) writePositions(to, command.after)
   to.count(command.limit)
   to.millis(command.waitMs)
-  if (command.heedsMoves === true) to.count(command.lastMove ?? 0)
+  to.count(command.lastMove ?? 0)
 }
 
-export function readChangesCommand(reader: FieldReader, heedsMoves: boolean): ChangesCommand {
+export function readChangesCommand(reader: FieldReader): ChangesCommand {
   const prefix = reader.key()
   const after = reader.flag() ? readPosition(reader) : null
-  const command = { type: 'changes', prefix, after, limit: reader.count(), waitMs: reader.millis() } as const
-  return heedsMoves ? { heedsMoves, lastMove: reader.count(), ...command } : command
+  const [limit, waitMs, lastMove] = [reader.count(), reader.millis(), reader.count()]
+  return { type: 'changes', prefix, after, limit, waitMs, lastMove }
 }
 
 export function writeChangesResult(to: FieldWriter, { next, changes }: ChangesResult): void {

@@ -3,6 +3,7 @@
  * message its kind and its fields. The most frequent messages have short kinds of their own, without the
  * fields that would be empty.
  */
+
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../client-messages.ts'
 import type { ChangesResult, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'
 import { isErrorCode } from '../errors.ts'
@@ -19,6 +20,7 @@ import {
 import { unreachable } from '../invariants.ts'
 import { CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, PAYLOAD_BYTES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
+import { endMessage } from './added-fields.ts'
 import {
   readChangesCommand,
   readChangesResult,
@@ -51,8 +53,7 @@ import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
 /**
  * `strong-get`: one key, strong, without a session token. `delegated-get`: the same, and it asks for a
- * delegation. `plain-put`: without condition and expiry. `scan-since`: a scan that names the last move of
- * slots. `changes-across`: heeds moves of slots.
+ * delegation. `plain-put`: without condition and expiry.
  */
 const CLIENT = {
   'strong-get': 0,
@@ -64,10 +65,8 @@ const CLIENT = {
   status: 6,
   changes: 7,
   call: 8,
-  'scan-since': 9,
-  'changes-across': 10,
-  'delegated-get': 11,
-  returned: 12,
+  'delegated-get': 9,
+  returned: 10,
 } as const
 
 /**
@@ -141,6 +140,7 @@ export function readClientMessages(reader: FieldReader): ClientMessage[] {
   while (!reader.done) {
     if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessages(CLIENT_MESSAGES_MAX)
     messages.push(readClientMessage(reader))
+    endMessage(reader)
   }
   return messages
 }
@@ -150,6 +150,7 @@ export function readServerMessages(reader: FieldReader): ServerMessage[] {
   while (!reader.done) {
     if (messages.length >= SERVER_MESSAGES_MAX) throw tooManyMessages(SERVER_MESSAGES_MAX)
     messages.push(readServerMessage(reader))
+    endMessage(reader)
   }
   return messages
 }
@@ -204,8 +205,7 @@ function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): 
     to.key(only)
     return
   }
-  const isSince = command.type === 'scan' && (command.lastMove ?? 0) > 0
-  writeHead(to, CLIENT[isSince ? 'scan-since' : command.type], call)
+  writeHead(to, CLIENT[command.type], call)
   to.name(chain)
   if (command.type === 'call') return writeCall(to, command)
   writeConsistency(to, options.consistency)
@@ -215,7 +215,7 @@ function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): 
   to.flag(command.after !== null)
   if (command.after !== null) to.key(command.after)
   to.count(command.limit)
-  if (isSince) to.count(command.lastMove ?? 0)
+  to.count(command.lastMove ?? 0)
 }
 
 const onlyKey = (command: ReadCommand): Key | null =>
@@ -237,7 +237,7 @@ function writeWrite(to: FieldWriter, message: ClientMessage & { type: 'write' })
 }
 
 function writeChanges(to: FieldWriter, { call, chain, command }: ClientMessage & { type: 'changes' }): void {
-  writeHead(to, CLIENT[command.heedsMoves === true ? 'changes-across' : 'changes'], call)
+  writeHead(to, CLIENT.changes, call)
   to.name(chain)
   writeChangesCommand(to, command)
 }
@@ -298,21 +298,18 @@ function readClientMessage(reader: FieldReader): ClientMessage {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
       return { type: 'read', call, chain, command: { type: 'get', keys: reader.list(readKey) }, options }
     }
-    case CLIENT.scan:
-    case CLIENT['scan-since']: {
+    case CLIENT.scan: {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
       const [prefix, after, limit] = [reader.key(), reader.flag() ? reader.key() : null, reader.count()]
-      const since = kind === CLIENT.scan ? {} : { lastMove: reader.count() }
-      return { type: 'read', call, chain, command: { type: 'scan', prefix, after, limit, ...since }, options }
+      const command = { type: 'scan', prefix, after, limit, lastMove: reader.count() } as const
+      return { type: 'read', call, chain, command, options }
     }
     case CLIENT.call:
       return { type: 'read', call, chain, command: readCall(reader), options: STRONG_OPTIONS }
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
     case CLIENT.changes:
-      return { type: 'changes', call, chain, command: readChangesCommand(reader, false) }
-    case CLIENT['changes-across']:
-      return { type: 'changes', call, chain, command: readChangesCommand(reader, true) }
+      return { type: 'changes', call, chain, command: readChangesCommand(reader) }
     default:
       return unknownKind('client message', kind)
   }

@@ -95,6 +95,16 @@ export class FieldReader {
     return this.#bytes[this.#at++] as number
   }
 
+  /** Returns a byte ahead without reading it; -1 beyond the end. */
+  peek(offset: number): number {
+    const at = this.#at + offset
+    return at < this.#bytes.length ? (this.#bytes[at] as number) : -1
+  }
+
+  skip(bytes: number): void {
+    this.#take(bytes)
+  }
+
   flag(): boolean {
     const byte = this.byte()
     return byte <= 1 ? byte === 1 : this.#refuse('a flag')

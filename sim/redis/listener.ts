@@ -4,6 +4,7 @@ import { MEMBER } from '../../protocol/access.ts'
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { Listener } from '../../redis/listener.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { programRunnerOf } from '../../redis/program.ts'
@@ -86,6 +87,7 @@ function proxyTransport(site: SimSite, self: string, events: TransportEvents): T
       return true
     },
     waitingBytes: () => 0,
+    versionOf: () => VERSIONS.newest,
     flush: () => {},
     setAddress: (peer, address) => {
       if (address === null) transport.hangUp(peer)

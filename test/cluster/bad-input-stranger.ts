@@ -1,4 +1,5 @@
 /** A hostile client: it sends arbitrary bytes over a plain socket, past every check of a client library. */
+
 import { connect, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../../protocol/client-messages.ts'
@@ -7,6 +8,7 @@ import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import type { LocalClusterOptions } from '../../sim/local-cluster/local-cluster.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
@@ -15,7 +17,7 @@ const HOST = '127.0.0.1'
 let strangers = 0
 
 export const helloOf = (from: string, listens = false): Uint8Array =>
-  encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none' }))
+  encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: VERSIONS }))
 
 /** A connection to a native port that has said hello. */
 export class Stranger {

@@ -1,9 +1,11 @@
 /** Decides what one hostile connection sends, and how it must end. */
+
 import { decodeRequests } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { encodeFrame, encodeHello, HELLO_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { type KnownSession, rememberSession, zookeeperFrames } from './frame-maker.ts'
 import { httpRequests } from './http-maker.ts'
@@ -144,7 +146,9 @@ export class VisitMaker {
     const from = `stranger-${this.#number}`
     const listens = this.#rng.chance(0.3)
     const auth = this.#around.secured ? 'scram' : 'none'
-    return encodeFrame(encodeHello({ from, to: server, cluster, listens, auth, ...change }))
+    return encodeFrame(
+      encodeHello({ from, to: server, cluster, listens, auth, versions: VERSIONS, ...change }),
+    )
   }
 
   #fenceFrame(): Uint8Array {

@@ -94,10 +94,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'coordinator/manager/limits.ts': [
       'another {suspicionMs} seconds, at most once in {demotionEveryMs} seconds',
     ],
-    'protocol/frame.ts': [
-      'a hello, at most {HELLO_BYTES_MAX} bytes',
-      'the protocol version ({PROTOCOL_VERSION})',
-    ],
+    'protocol/frame.ts': ['a hello, at most {HELLO_BYTES_MAX} bytes'],
     'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
     'server/clients/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],

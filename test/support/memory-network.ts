@@ -2,6 +2,7 @@ import { ANYBODY } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 
 /**
  * After this many rounds without a pause, a timer delivers the next one, so that two busy nodes do not keep
@@ -78,6 +79,7 @@ class Network implements MemoryNetwork {
       self,
       send: (to, payload) => node.open && this.#send(self, to, payload),
       waitingBytes: (to) => this.#pair(self, to).queuedBytes.get(self) ?? 0,
+      versionOf: () => VERSIONS.newest,
       flush: () => {},
       setAddress: () => {},
       close: async () => {

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { IterationFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
@@ -24,7 +25,9 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   onTestFinished(() => clock.mockRestore())
-  const hello = encodeFrame(encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens, auth: 'none' }))
+  const hello = encodeFrame(
+    encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens, auth: 'none', versions: VERSIONS }),
+  )
   const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
   const count = 64
   const socket = new FullSocket([hello, ...Array.from({ length: count }, () => payload)])

@@ -8,6 +8,7 @@ import {
   FrameSplitter,
   HELLO_BYTES_MAX,
 } from '../../protocol/frame.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 
 /** All payloads that the chunks hold, copied: later chunks must not change earlier payloads. */
 function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Array[] {
@@ -51,7 +52,14 @@ describe('FrameSplitter', () => {
 })
 
 describe('hello', () => {
-  const hello = { from: 'n1', to: '', cluster: 'main', listens: true, auth: 'none' } as const
+  const hello = {
+    from: 'n1',
+    to: '',
+    cluster: 'main',
+    listens: true,
+    auth: 'none',
+    versions: VERSIONS,
+  } as const
 
   test('survives the wire', () => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello)
@@ -62,11 +70,15 @@ describe('hello', () => {
 
   test('every wrong one is refused as such', () => {
     const good = encodeHello(hello)
-    for (let bytes = 0; bytes < good.length; bytes++) {
+    for (let bytes = 0; bytes < good.length - 1; bytes++) {
       expect(() => decodeHello(good.subarray(0, bytes))).toThrow(FrameError)
     }
     expect(() => decodeHello(Uint8Array.of(...good, 0))).toThrow(/after its end/)
     expect(() => decodeHello(good.with(0, 0))).toThrow(/not a hello/)
-    expect(() => decodeHello(good.with(4, 99))).toThrow(/version 99/)
+  })
+
+  test('one without a range names one version, so that an old release is told why it is refused', () => {
+    const old = encodeHello(hello).subarray(0, -1).with(4, 4)
+    expect(decodeHello(old).versions).toEqual({ oldest: 4, newest: 4 })
   })
 })

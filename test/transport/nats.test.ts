@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'nats'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { openNats } from '../../transport/nats.ts'
-import { ENVELOPE_VERSION, encodeBye, encodeMessage } from '../../transport/nats-envelope.ts'
+import { encodeBye, encodeMessage } from '../../transport/nats-envelope.ts'
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
@@ -13,7 +14,8 @@ import { Ear, numbered } from './fabrics.ts'
 /** An inbox that writes down what it says. */
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
-  const inbox = new NatsInbox(frameBytesMax, {
+  const inbox = new NatsInbox(frameBytesMax, VERSIONS, {
+    onIncompatible: ({ from }) => said.push(`${from} is incompatible`),
     onPayload: (from, payload) => said.push(`${from} payload ${Buffer.from(payload)}`),
     onUp: (from) => said.push(`${from} up`),
     onDown: (from, reason) => said.push(`${from} down: ${reason}`),
@@ -28,7 +30,7 @@ function listen(frameBytesMax = 1000) {
 }
 
 const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
-  encodeMessage({ from, incarnation, id }, Buffer.from(text), payloadBytesMax)
+  encodeMessage({ from, versions: VERSIONS, incarnation, id }, Buffer.from(text), payloadBytesMax)
 
 describe('NatsInbox', () => {
   test('a loss is told before what follows it; late and repeated messages are dropped', () => {
@@ -46,33 +48,31 @@ describe('NatsInbox', () => {
 
   test('fragments of several senders may alternate; a missing one loses its message only', () => {
     const { accept } = listen()
-    const a = message('a', 1, 0, 'abcdef', 30)
-    const b = message('b', 1, 0, 'ghijkl', 30)
+    const a = message('a', 1, 0, 'abcdef', 31)
+    const b = message('b', 1, 0, 'ghijkl', 31)
     expect(a.length).toBe(3)
     const mixed = a.flatMap((fragment, index) => [fragment, b[index]])
     expect(accept(...mixed)).toEqual(['a up', 'b up', 'a payload abcdef', 'b payload ghijkl'])
-    const [first, , third] = message('a', 1, 1, 'mnopqr', 30)
+    const [first, , third] = message('a', 1, 1, 'mnopqr', 31)
     expect(accept(first, third)).toEqual([])
     expect(accept(...message('a', 1, 2, 'next'))).toEqual(['a down: messages were lost', 'a payload next'])
   })
 
   test('a message above the limit is given up while it grows', () => {
     const { accept } = listen(10)
-    const said = accept(...message('a', 1, 0, 'x'.repeat(50), 31), ...message('a', 1, 1, 'ok'))
+    const said = accept(...message('a', 1, 0, 'x'.repeat(50), 32), ...message('a', 1, 1, 'ok'))
     expect(said).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
   })
 
-  test('a sender with another version of the protocol is refused, because its payloads may mean something else', () => {
+  test('a sender without a common version is not heard, and each of its messages is reported once', () => {
     const { accept } = listen()
-    const [older] = message('a', 1, 0, 'x')
-    if (older === undefined) throw new Error('no envelope')
-    older[0] = ENVELOPE_VERSION - 1
-    expect(accept(older)).toEqual([expect.stringMatching(/^error: .*not an envelope of this version/)])
+    const head = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
+    expect(accept(...encodeMessage(head, Buffer.from('abcdef'), 31))).toEqual(['a is incompatible'])
   })
 
   test('half a message is given up when its rest does not come', () => {
     const { inbox, accept, take } = listen()
-    expect(accept(message('a', 1, 0, 'abcdef', 30)[0])).toEqual(['a up'])
+    expect(accept(message('a', 1, 0, 'abcdef', 31)[0])).toEqual(['a up'])
     inbox.sweep(29_000)
     expect(take()).toEqual([])
     inbox.sweep(31_000)
@@ -84,16 +84,18 @@ describe('NatsInbox', () => {
     accept(...message('a', 1, 0, 'x'))
     expect(inbox.interrupt()).toEqual(['a'])
     expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a payload y'])
-    expect(accept(encodeBye({ from: 'a', incarnation: 1, id: 6 }))).toEqual(['a down: it has left'])
+    expect(accept(encodeBye({ from: 'a', versions: VERSIONS, incarnation: 1, id: 6 }))).toEqual([
+      'a down: it has left',
+    ])
   })
 
   test('noise is reported and harms nobody', () => {
     const { accept } = listen()
     const [good = new Uint8Array()] = message('a', 1, 0, 'x')
-    for (let bytes = 0; bytes < 28; bytes++) {
+    for (let bytes = 0; bytes < 29; bytes++) {
       expect(accept(good.subarray(0, bytes))).toEqual([expect.stringMatching(/^error/)])
     }
-    expect(accept(good.with(0, 9))).toEqual([expect.stringMatching(/^error/)])
+    expect(accept(good.with(0, 1))).toEqual([expect.stringMatching(/^error/)])
     expect(accept(message('a.b', 1, 0, 'x')[0])).toEqual(['error: bad sender "a.b"'])
     expect(accept(good)).toEqual(['a up', 'a payload x'])
   })

@@ -1,7 +1,9 @@
 /** What one stranger, and all of them together, may cost a listener. */
+
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
 import { Ear } from './fabrics.ts'
 
@@ -28,7 +30,9 @@ function dial(to: ListeningTransport): { socket: Socket; closed: Promise<void> }
 }
 
 const hello = (from: string) =>
-  encodeFrame(encodeHello({ from, to: 'n1', cluster: 'test', listens: false, auth: 'none' }))
+  encodeFrame(
+    encodeHello({ from, to: 'n1', cluster: 'test', listens: false, auth: 'none', versions: VERSIONS }),
+  )
 const KIB = 1024
 
 test('a frame must end in time, however many bytes of it trickle in', async () => {

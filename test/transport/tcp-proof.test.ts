@@ -1,10 +1,12 @@
 /** Connections over tcp that need a proof: which ones are let in, and that the others disturb nobody. */
+
 import { connect, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { MEMBER, type Principal } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello, type Hello } from '../../protocol/frame.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { Transport } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { type LinkProof, linkProof, memberCredentials } from '../../runtime/security/link-proof.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
@@ -100,7 +102,15 @@ function stranger(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
   socket.resume()
-  const said: Hello = { from: 'x', to: 'n1', cluster: 'test', listens: false, auth: 'scram', ...hello }
+  const said: Hello = {
+    from: 'x',
+    to: 'n1',
+    cluster: 'test',
+    listens: false,
+    auth: 'scram',
+    versions: VERSIONS,
+    ...hello,
+  }
   socket.write(Buffer.concat([encodeHello(said), ...payloads].map(encodeFrame)))
   return { socket, closed: new Promise<void>((resolve) => socket.once('close', () => resolve())) }
 }

@@ -2,6 +2,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import { backoffMs } from '../../transport/backoff.ts'
 import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
 import { openTcpDial } from '../../transport/tcp-dial.ts'
@@ -39,7 +40,7 @@ function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> 
 }
 
 const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
-  encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none' }))
+  encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: VERSIONS }))
 
 describe('a stranger at the listener of tcp', () => {
   let ear: Ear
@@ -68,9 +69,11 @@ describe('a stranger at the listener of tcp', () => {
     'a short frame that is no hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
     'another version': {
       bytes: encodeFrame(
-        encodeHello({ from: 'x', to: '', cluster: 'test', listens: false, auth: 'none' }).with(4, 9),
+        encodeHello({ from: 'x', to: '', cluster: 'test', listens: false, auth: 'none', versions: VERSIONS })
+          .with(4, 4)
+          .with(-1, 4),
       ),
-      reason: /version 9/,
+      reason: /no common protocol version: "x" speaks version 4/,
     },
     'another cluster': { bytes: helloFrame('x', 'n1', 'other'), reason: /cluster "other"/ },
     'a hello for another node': { bytes: helloFrame('x', 'n7'), reason: /wants "n7"/ },
@@ -262,7 +265,9 @@ async function countingServer() {
   const reads: number[] = []
   const address = await silentServer((socket) => {
     socket.write(
-      encodeFrame(encodeHello({ from: 'n1', to: '', cluster: 'test', listens: true, auth: 'none' })),
+      encodeFrame(
+        encodeHello({ from: 'n1', to: '', cluster: 'test', listens: true, auth: 'none', versions: VERSIONS }),
+      ),
     )
     socket.on('data', (chunk) => reads.push(chunk.length))
   })

@@ -139,6 +139,14 @@ describe('the wire form of messages', () => {
     )
   })
 
+  test('a field that a newer release has added at the end is skipped', () => {
+    fc.assert(
+      fc.property(anyMessage, fc.anything(), (message, added) => {
+        expect(fromWire([...toWire(message), added])).toEqual(message)
+      }),
+    )
+  })
+
   test('garbage is null, never an exception', () => {
     fc.assert(
       fc.property(fc.anything(), (garbage) => {
@@ -154,12 +162,11 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('one field replaced by garbage, dropped or added is null or another well-formed message', () => {
+  test('one field replaced by garbage or dropped is null or another well-formed message', () => {
     const damage = fc.tuple(anyMessage, fc.nat(8), fc.anything())
     fc.assert(
       fc.property(damage, ([message, at, garbage]) => {
         const array = toWire(message)
-        expect(fromWire([...array, garbage])).toBe(null)
         expect(fromWire(array.slice(0, -1))).toBe(null)
         array[at % array.length] = garbage
         const read = fromWire(array)

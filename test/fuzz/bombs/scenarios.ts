@@ -1,7 +1,9 @@
 /** Ways to make a server keep much for little. */
+
 import { encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { encodeFrame, encodeHello } from '../../../protocol/frame.ts'
 import { asChainId, asKey, asSeq } from '../../../protocol/ids.ts'
+import { VERSIONS } from '../../../protocol/versions.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 import { joined } from '../mutations.ts'
 import type { ListenerName } from '../visit-maker.ts'
@@ -29,7 +31,9 @@ export const LARGE_KEY = 'large'
 const ASKED_AT_ONCE = 8
 
 const hello = (to: string, from: string) =>
-  encodeFrame(encodeHello({ from, to, cluster: 'catenary', listens: false, auth: 'none' }))
+  encodeFrame(
+    encodeHello({ from, to, cluster: 'catenary', listens: false, auth: 'none', versions: VERSIONS }),
+  )
 const named = (n: number) => hello('', `stranger-${n}`)
 
 /** The header of a long frame, and a part of its payload. */

@@ -187,16 +187,13 @@ export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(
     type: kind('read'),
     call,
     chain,
-    command: fc.record(
-      {
-        type: kind('scan'),
-        prefix: key,
-        after: orNull(key),
-        limit: count,
-        lastMove: fc.nat().map((n) => n + 1),
-      },
-      { requiredKeys: ['type', 'prefix', 'after', 'limit'] },
-    ),
+    command: fc.record({
+      type: kind('scan'),
+      prefix: key,
+      after: orNull(key),
+      limit: count,
+      lastMove: count,
+    }),
     options,
   }),
   fc.record({
@@ -209,19 +206,6 @@ export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(
       after: orNull(position),
       limit: count,
       waitMs: millis,
-    }),
-  }),
-  fc.record({
-    type: kind('changes'),
-    call,
-    chain,
-    command: fc.record({
-      type: kind('changes'),
-      prefix: key,
-      after: orNull(position),
-      limit: count,
-      waitMs: millis,
-      heedsMoves: fc.constant(true),
       lastMove: count,
     }),
   }),

@@ -78,10 +78,8 @@ test('clusters that share a stream lose nothing, and the stream answers no reque
   expect(answer.json()).toMatchObject({ found: true, value: 'main' })
 })
 
-test('streams that answer in place of the gateway, or keep the subjects of an earlier version, are named', async () => {
+test('streams that answer in place of the gateway are named', async () => {
   await streams.streams.add({ name: 'greedy', subjects: ['catenary.third.kv.get', 'catenary.third.kv.put'] })
-  await streams.streams.add({ name: 'former', subjects: ['catenary.third.kv.feed.>'] })
   const { said } = await serve('third')
   await expect.poll(() => said.join('\n')).toMatch(/answers requests in place of the gateway.*greedy/)
-  await expect.poll(() => said.join('\n')).toMatch(/changes are no longer published.*former/)
 })

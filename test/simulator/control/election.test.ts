@@ -44,32 +44,6 @@ test('a manager keeps its place while the coordinators are away and its session 
   expect(leading(first, second)).toEqual([true, false])
 })
 
-test('managers stand in one line with those of older versions, whose znodes have no unique id', async () => {
-  const world = new ControlWorld()
-  const first = world.startManager('manager-1')
-  const old = visitor(world, 'old-manager')
-  await world.seconds(2)
-  const own = await old((client) =>
-    client.create(`${PATHS.manager}/candidate-`, 'old', { ephemeral: true, sequential: true }),
-  )
-  const third = world.startManager('manager-3')
-  await world.seconds(1)
-  // An older manager lists all children, and orders them by their last ten digits.
-  const names = await old((client) => client.getChildren(PATHS.manager))
-  const line = [...names].sort((a, b) => Number(a.slice(-10)) - Number(b.slice(-10)))
-  expect(line.map((name) => world.text(`${PATHS.manager}/${name}`))).toEqual([
-    'manager-1',
-    'old',
-    'manager-3',
-  ])
-  expect(leading(first, third)).toEqual([true, false])
-  first.process.crash()
-  await world.seconds(5)
-  expect(leading(third)).toEqual([false])
-  await old((client) => client.delete(own))
-  expect(leading(third)).toEqual([true])
-})
-
 test.each([
   ['deleted', (client: CoordinatorClient, path: string) => client.delete(path)],
   ['written', (client: CoordinatorClient, path: string) => client.setData(path, 'other')],

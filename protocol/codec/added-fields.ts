@@ -1,0 +1,79 @@
+/**
+ * Lets a message grow. Its own fields are fixed, and follow one another without tags. A field that a later
+ * release adds comes after them, with a tag and a length, so that an older reader can skip it:
+ *
+ *     message | 0xff, tag, length, value | 0xff, tag, length, value | next message
+ *
+ * No message begins with the byte 0xff. So a message without added fields costs no byte more, and its reader
+ * one comparison.
+ */
+import { FieldWriter } from './field-writer.ts'
+import { CodecError, type FieldReader } from './fields.ts'
+
+/** A field that was added to a message after a release. */
+export interface AddedField<Value> {
+  /** From 0 to 127, and greater than the tags that this message has had before. */
+  readonly tag: number
+  /**
+   * False: the message means the same to a reader that skips the field. True: a reader that does not know the
+   * field refuses the message, so send it only to peers that have its version of the protocol.
+   */
+  readonly isRequired: boolean
+  write(to: FieldWriter, value: Value): void
+  read(reader: FieldReader): Value
+}
+
+const MARK = 0xff
+/** The tag's byte has this bit if the field is required. */
+const REQUIRED = 0x80
+const TAG_MAX = 0x7f
+
+/** A value is encoded while its payload is open, so it needs a writer of its own. */
+const valueWriter = new FieldWriter()
+
+/** Writes a field after the fixed fields of its message. Write several in the order of their tags. */
+export function writeAdded<Value>(to: FieldWriter, field: AddedField<Value>, value: Value): void {
+  valueWriter.begin()
+  field.write(valueWriter, value)
+  to.byte(MARK)
+  to.byte(field.isRequired ? field.tag | REQUIRED : field.tag)
+  to.bytes(valueWriter.end())
+  to.items += valueWriter.items
+}
+
+/** Reads a field after the fixed fields of its message. @returns undefined if the sender has left it out. */
+export function readAdded<Value>(reader: FieldReader, field: AddedField<Value>): Value | undefined {
+  skipUpTo(reader, field.tag - 1)
+  if (nextTag(reader) !== field.tag) return undefined
+  reader.skip(2)
+  const length = reader.count()
+  const end = reader.at + length
+  const value = field.read(reader)
+  if (reader.at !== end) throw new CodecError(`added field ${field.tag} has a wrong length`)
+  return value
+}
+
+/**
+ * Skips the added fields that this build does not know. Call it after each message.
+ *
+ * @throws {CodecError} one of them is required.
+ */
+export function endMessage(reader: FieldReader): void {
+  if (reader.peek(0) === MARK) skipUpTo(reader, TAG_MAX)
+}
+
+function skipUpTo(reader: FieldReader, tagMax: number): void {
+  let previous = -1
+  for (let tag = nextTag(reader); tag !== null && tag <= tagMax; tag = nextTag(reader)) {
+    // The order also bounds how many fields one message can make us skip.
+    if (tag <= previous) throw new CodecError(`added field ${tag} comes after field ${previous}`)
+    reader.skip(1)
+    if ((reader.byte() & REQUIRED) !== 0)
+      throw new CodecError(`required field ${tag} is unknown: the sender runs a newer release`)
+    reader.skip(reader.count())
+    previous = tag
+  }
+}
+
+const nextTag = (reader: FieldReader): number | null =>
+  reader.peek(0) === MARK ? reader.peek(1) & TAG_MAX : null

@@ -1,0 +1,36 @@
+/**
+ * Versions of the protocol, which let two releases work together during a rolling upgrade. Each build names a
+ * range of versions. Two peers tell each other their ranges when they connect, and agree on the newest
+ * version that both have. "Changing a message" in CONTRIBUTING.md says when a change needs a new version.
+ */
+
+/** The versions of the protocol that a build speaks. */
+export interface Versions {
+  /** The build sends everything of this version without asking, so every peer must have it. */
+  readonly oldest: number
+  /** The build reads everything up to this version. */
+  readonly newest: number
+}
+
+/** The first version that peers negotiate. Every cluster has at least this one. */
+export const FIRST_VERSION = 6
+
+/** The versions of this build. In a release, `oldest` is at most the `newest` of the release before. */
+export const VERSIONS: Versions = { oldest: 6, newest: 6 }
+
+/** Returns the newest version that both sides speak; null if they have none in common. */
+export function commonVersion(ours: Versions, theirs: Versions): number | null {
+  const version = Math.min(ours.newest, theirs.newest)
+  return version >= Math.max(ours.oldest, theirs.oldest) ? version : null
+}
+
+/** Tells an operator what to do about a peer that has no version in common with us. */
+export function mismatchText(ours: Versions, peer: string, theirs: Versions): string {
+  const name = JSON.stringify(peer)
+  const older = theirs.newest < ours.oldest ? name : 'this process'
+  const ranges = `${name} speaks ${rangeText(theirs)}, and this process speaks ${rangeText(ours)}`
+  return `no common protocol version: ${ranges}. Upgrade ${older}`
+}
+
+const rangeText = ({ oldest, newest }: Versions): string =>
+  oldest === newest ? `version ${newest}` : `versions ${oldest} to ${newest}`

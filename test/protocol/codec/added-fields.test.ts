@@ -1,0 +1,70 @@
+import { describe, expect, test } from 'vitest'
+import { type AddedField, endMessage, readAdded, writeAdded } from '../../../protocol/codec/added-fields.ts'
+import { decodeBatch } from '../../../protocol/codec/batch.ts'
+import { encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
+import { encodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
+import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import { asChainId, asEpoch } from '../../../protocol/ids.ts'
+
+const text = (tag: number, isRequired = false): AddedField<string> => ({
+  tag,
+  isRequired,
+  write: (to, value) => to.text(value),
+  read: (reader) => reader.text(),
+})
+
+/** Encodes these fields. Each value is longer than one byte can count, and full of bytes above 127. */
+function added(...fields: AddedField<string>[]): Uint8Array {
+  const to = beginPayload()
+  for (const field of fields) writeAdded(to, field, valueFor(field))
+  return to.end()
+}
+
+const valueFor = ({ tag }: AddedField<string>) => `${tag} ${'ÿ'.repeat(100)}`
+
+const chain = asChainId('c0')
+
+describe.each([
+  ['a client', encodeClientBatch([{ type: 'map-request', call: 255 }])],
+  ['a server', encodeServerBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
+  ['a chain', encodeChainBatch([{ chain, message: { type: 'config-request', epoch: asEpoch(255) } }])],
+])('messages of %s from a newer release', (_, payload) => {
+  /** Decodes the message twice in a row, each time with these bytes after it. */
+  const decodeWith = (more: Uint8Array) =>
+    decodeBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
+
+  test('optional fields are skipped', () => {
+    expect(decodeWith(added(text(0), text(5), text(127)))).toEqual(decodeWith(added()))
+  })
+
+  test('a required field is refused', () => {
+    expect(() => decodeWith(added(text(0), text(5, true)))).toThrow(/required field 5 is unknown/)
+  })
+
+  test('fields that are cut short, repeated or out of order are refused', () => {
+    const whole = added(text(1))
+    for (let bytes = 1; bytes < whole.length; bytes++)
+      expect(() => decodeBatch(Buffer.concat([payload, whole.subarray(0, bytes)]))).toThrow(CodecError)
+    expect(() => decodeWith(added(text(1), text(1)))).toThrow(CodecError)
+    expect(() => decodeWith(added(text(2), text(1)))).toThrow(CodecError)
+  })
+})
+
+test('a reader finds the fields that it knows among others, and those that were left out are undefined', () => {
+  const reader = new FieldReader(added(text(1), text(3, true), text(6), text(9)))
+  const known = [text(3, true), text(4, true), text(6)]
+  expect(known.map((field) => readAdded(reader, field))).toEqual([
+    valueFor(text(3)),
+    undefined,
+    valueFor(text(6)),
+  ])
+  endMessage(reader)
+  expect(reader.done).toBe(true)
+})
+
+test('a known field with a wrong length is refused', () => {
+  const reader = new FieldReader(added(text(1)))
+  const shorter = { ...text(1), read: () => String(reader.byte()) }
+  expect(() => readAdded(reader, shorter)).toThrow(/wrong length/)
+})

@@ -1,0 +1,89 @@
+/** Peers agree on a version of the protocol, or refuse each other and say why. */
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { connect } from '../../client/index.ts'
+import type { Transport } from '../../protocol/transport.ts'
+import { VERSIONS, type Versions } from '../../protocol/versions.ts'
+import { openClientTransport } from '../../transport/open-client.ts'
+import { openServerTransport } from '../../transport/open-server.ts'
+import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
+import { Ear, numbered } from './fabrics.ts'
+
+let broker: NatsServer
+beforeAll(async () => {
+  broker = await startNatsServer()
+})
+afterAll(() => broker?.dispose())
+
+const open: Transport[] = []
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((transport) => transport.close()))
+})
+
+describe.each(['tcp', 'nats'])('over %s', (kind) => {
+  const optionsOf = (self: string, versions: Versions) => ({
+    transport: kind === 'tcp' ? 'tcp' : broker.url,
+    self,
+    cluster: 'catenary',
+    versions,
+    events: new Ear(),
+  })
+
+  async function server(self: string, versions: Versions) {
+    const options = optionsOf(self, versions)
+    const opened = await openServerTransport({ ...options, listen: { host: '127.0.0.1', port: 0 } })
+    open.push(opened.transport)
+    return { ...opened, ear: options.events }
+  }
+
+  async function client(self: string, versions: Versions) {
+    const options = optionsOf(self, versions)
+    const transport = await openClientTransport(options)
+    open.push(transport)
+    return { transport, address: null, ear: options.events }
+  }
+
+  test.each([
+    ['server', server],
+    ['client', client],
+  ])('a %s and a server agree on the newest version that both have', async (_, openDialler) => {
+    const a = await openDialler('a', { oldest: 7, newest: 9 })
+    const b = await server('b', { oldest: 6, newest: 8 })
+    a.transport.setAddress('b', b.address)
+    if (a.address !== null) b.transport.setAddress('a', a.address)
+    const agreed = () => [a.transport.versionOf('b'), b.transport.versionOf('a')]
+    expect(agreed(), 'before they have heard each other').toEqual([7, 6])
+    a.transport.send('b', numbered(1))
+    await b.ear.until('the request', () => b.ear.payloads.length === 1)
+    b.transport.send('a', numbered(2))
+    await a.ear.until('the reply', () => a.ear.payloads.length === 1)
+    expect(agreed()).toEqual([8, 8])
+  })
+
+  test('without a common version, no payload passes, and both sides say who must be upgraded', async () => {
+    const a = await server('a', { oldest: 8, newest: 9 })
+    const b = await server('b', { oldest: 7, newest: 7 })
+    a.transport.setAddress('b', b.address)
+    a.transport.send('b', numbered(1))
+    await a.ear.until('the link is down', () => a.ear.downs.length > 0)
+    await b.ear.until('the report', () => b.ear.errors.length > 0)
+    expect(a.ear.refusals.map(({ reason }) => reason)).toEqual([
+      'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. Upgrade "b"',
+    ])
+    expect(b.ear.errors.map(({ reason }) => reason)).toEqual([
+      'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. Upgrade this process',
+    ])
+    expect(b.ear.payloads).toEqual([])
+  })
+
+  test('a native client without a common version fails at once', async () => {
+    const { address } = await server('n1', { oldest: VERSIONS.newest + 1, newest: VERSIONS.newest + 1 })
+    const options =
+      address === null
+        ? { servers: ['n1'], transport: broker.url }
+        : { servers: [`${address.host}:${address.port}`] }
+    await expect(connect(options)).rejects.toMatchObject({
+      code: 'INCOMPATIBLE_VERSION',
+      message: expect.stringMatching(/^connect: no common protocol version: "n1" speaks/),
+    })
+  })
+})
