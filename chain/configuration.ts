@@ -1,8 +1,10 @@
 /**
  * Adopts a configuration (ARCHITECTURE §4), which says what this replica is and which neighbours it links to.
  */
+
 import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
 import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
+import type { ReplicaStatus } from '../protocol/status.ts'
 import { newBackground } from './background/background-state.ts'
 import { abandonChanges } from './changefeed/changes.ts'
 import { recallAll } from './client-caches/delegations.ts'
@@ -209,7 +211,7 @@ export function describe(config: ChainConfig): string {
 }
 
 /** Describes one replica for status pages. */
-export function replicaStatus(replica: Replica) {
+export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
   const foreign = foreignKeys(replica)
   return {
@@ -247,8 +249,7 @@ export function replicaStatus(replica: Replica) {
       replica.waitingReads.length + (replica.question?.reads.length ?? 0) + replica.verdicts.count,
     suspects: replica.suspects,
     /** The entry that it cannot read, its sender, and the reason. */
-    unread: replica.unread === null ? null : { seq: replica.unread.seq, text: unreadText(replica) },
+    unread: replica.unread === null ? null : { seq: replica.unread.seq, text: unreadText(replica) ?? '' },
     counters: { ...replica.counters },
   }
 }
-export type ReplicaStatus = ReturnType<typeof replicaStatus>

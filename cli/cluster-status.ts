@@ -1,28 +1,12 @@
 /** Combines the reports of all servers into one picture. */
 
-import type { ReplicaStatus } from '../chain/configuration.ts'
 import type { ServerStatus } from '../client/index.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
-import { type ClusterOptions, membersWanted, newestOptions } from '../protocol/cluster.ts'
-import type { Address } from '../protocol/transport.ts'
-import type { DataServerStatus } from '../server/data-server.ts'
+import type { Joiner } from '../protocol/chain-config.ts'
+import { membersWanted, newestOptions } from '../protocol/cluster.ts'
+import type { DataServerStatus, ReplicaStatus } from '../protocol/status.ts'
 import { unreadyReason } from '../server/status/readiness.ts'
 import { table } from './output.ts'
-
-/** The part of a server's status that is shown. `--json` prints all of it. */
-interface ServerReport {
-  readonly replicas?: readonly ReplicaStatus[]
-  readonly leaseMs?: number
-  readonly storage?: string
-  readonly managerNotes?: { readonly zxid: number; readonly notes: readonly ChainNote[] } | null
-  readonly version?: string
-  readonly disk?: { readonly freeBytes: number } | null
-  readonly cluster?: ClusterOptions | null
-  readonly isFull?: boolean
-  readonly residentBytes?: number
-  readonly address?: Address | null
-  readonly httpPort?: number
-}
 
 interface ReplicaRow {
   readonly server: string
@@ -34,7 +18,7 @@ export interface ChainPicture {
   readonly chain: string
   readonly epoch: number
   readonly members: ReplicaStatus['members']
-  readonly joining: ReplicaStatus['joining']
+  readonly joining: Joiner | null
   /** Number of members that it should have; null: these servers do not say. */
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
@@ -43,14 +27,15 @@ export interface ChainPicture {
   readonly last: number
 }
 
-export const reportOf = ({ status }: ServerStatus): ServerReport => (status ?? {}) as ServerReport
+/** The statuses of the servers that have answered. */
+export const statusesOf = (servers: readonly ServerStatus[]): DataServerStatus[] =>
+  servers.flatMap(({ status }) => status ?? [])
 
 export function chainsOf(servers: readonly ServerStatus[]): ChainPicture[] {
-  const rows = servers.flatMap((server) =>
-    (reportOf(server).replicas ?? []).map((replica) => ({ server: server.server, replica })),
-  )
+  const statuses = statusesOf(servers)
+  const rows = statuses.flatMap(({ server, replicas }) => replicas.map((replica) => ({ server, replica })))
   const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(byNumber)
-  const options = newestOptions(servers.flatMap((server) => reportOf(server).cluster ?? []))
+  const options = newestOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   return names.map((chain) => {
     const wanted = options === null ? null : membersWanted(options, chain)
     const own = rows.filter(({ replica }) => replica.chain === chain)
@@ -69,23 +54,28 @@ function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPictur
     ...members.map(({ server }) => server),
     ...(joining === null ? [] : [joining.server]),
   ] as string[]
-  const placeOf = ({ server }: ReplicaRow) => (order.includes(server) ? order.indexOf(server) : order.length)
+  const positionOf = ({ server }: ReplicaRow) =>
+    order.includes(server) ? order.indexOf(server) : order.length
   return {
     chain,
     epoch: newest?.epoch ?? 0,
     members,
     joining,
-    rows: [...rows].sort((a, b) => placeOf(a) - placeOf(b) || (a.server < b.server ? -1 : 1)),
+    rows: [...rows].sort((a, b) => positionOf(a) - positionOf(b) || (a.server < b.server ? -1 : 1)),
     last: Math.max(
       0,
-      ...rows.filter(({ server }) => order.includes(server)).map(({ replica }) => replica.last),
+      ...rows.filter(({ server }) => order.includes(server)).map(({ replica }) => replica.last ?? 0),
     ),
   }
 }
 
+/** Number of entries that a replica lacks; 0 if its protocol has no ordered log. */
+export const lagOf = ({ last }: ChainPicture, replica: ReplicaStatus): number =>
+  Math.max(0, last - (replica.last ?? last))
+
 /** The manager's notes about chains, from the server that heard them last. */
 export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] {
-  const heard = servers.flatMap((server) => reportOf(server).managerNotes ?? [])
+  const heard = statusesOf(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
   return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
 }
 
@@ -162,11 +152,9 @@ function replicaRow(
   { server, replica }: ReplicaRow,
   servers: readonly ServerStatus[],
 ): Row {
-  const { role, epoch, commit, dirty, last, keys, leaseMs } = replica
-  const lag = Math.max(0, picture.last - last)
-  const storage = servers
-    .map((other) => (other.server === server ? reportOf(other).storage : undefined))
-    .find(Boolean)
+  const { role, epoch, commit = '', dirty = '', keys, leaseMs = 0 } = replica
+  const lag = lagOf(picture, replica)
+  const storage = servers.find((other) => other.server === server)?.status?.storage
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
   const { chain } = picture
@@ -183,7 +171,7 @@ function remarksOf(picture: ChainPicture, server: string, replica: ReplicaStatus
     ...(member?.leaving || replica.leaving ? ['leaving'] : []),
     ...(replica.epoch < picture.epoch ? ['has not heard of the newest epoch'] : []),
     ...(replica.receivingSnapshot ? ['receives a snapshot'] : []),
-    ...(replica.suspects === null ? [] : [`suspects ${replica.suspects}`]),
+    ...(replica.suspects ? [`suspects ${replica.suspects}`] : []),
   ]
 }
 
@@ -193,28 +181,31 @@ export const MIB = 1024 * 1024
 
 /** Problems that an operator has to solve. */
 export function alarmsOf(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string[] {
-  const running = servers.filter(({ error }) => error === null)
+  const running = statusesOf(servers)
   const alarms = withoutCoordinators(chains, running)
-  for (const server of running) {
-    const { isFull, disk } = reportOf(server)
-    const unready = unreadyReason({ ...(server.status as DataServerStatus), cluster: null })
-    if (unready !== null) alarms.push(`${server.server} is not ready: ${unready}`)
+  for (const status of running) {
+    const { server, isFull, disk } = status
+    const unready = unreadyReason({ ...status, cluster: null })
+    if (unready !== null) alarms.push(`${server} is not ready: ${unready}`)
     if (isFull)
       alarms.push(
-        `${server.server}: its disk has ${Math.round((disk?.freeBytes ?? 0) / MIB)} MiB free. It takes no further chain; make room before writes fail`,
+        `${server}: its disk has ${Math.round((disk?.freeBytes ?? 0) / MIB)} MiB free. It takes no further chain; make room before writes fail`,
       )
   }
-  const versions = new Set(running.map((server) => reportOf(server).version ?? 'unknown'))
+  const versions = new Set(running.map(({ version }) => version))
   if (versions.size > 1)
     alarms.push(
-      `several versions run: ${running.map((server) => `${server.server} ${reportOf(server).version}`).join(', ')}`,
+      `several versions run: ${running.map(({ server, version }) => `${server} ${version}`).join(', ')}`,
     )
   return alarms
 }
 
 /** Warns if the coordinators are gone: dead members stay in their chains then, and writes wait for them. */
-function withoutCoordinators(chains: readonly ChainPicture[], running: readonly ServerStatus[]): string[] {
-  if (running.length === 0 || running.some((server) => reportOf(server).leaseMs !== 0)) return []
+function withoutCoordinators(
+  chains: readonly ChainPicture[],
+  running: readonly DataServerStatus[],
+): string[] {
+  if (running.length === 0 || running.some(({ leaseMs }) => leaseMs > 0)) return []
   const stuck = chains.flatMap((picture) => {
     const silent = silentMembers(picture)
     if (silent.length === 0) return []
@@ -232,18 +223,15 @@ export const serverLine = ({ server, error }: ServerStatus): string =>
 
 export function statusJson(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): object {
   return {
-    chains: chains.map(({ chain, epoch, members, joining, wanted, last, rows }) => ({
-      chain,
-      epoch,
-      wanted,
-      members,
-      joining,
-      replicas: rows.map(({ server, replica }) => ({
+    chains: chains.map((picture) => {
+      const { chain, epoch, wanted, members, joining, rows } = picture
+      const replicas = rows.map(({ server, replica }) => ({
         server,
-        lag: Math.max(0, last - replica.last),
+        lag: lagOf(picture, replica),
         ...replica,
-      })),
-    })),
+      }))
+      return { chain, epoch, wanted, members, joining, replicas }
+    }),
     notes: notesOf(servers),
     alarms: alarmsOf(chains, servers),
     servers: servers.map(({ server, status, error }) => ({

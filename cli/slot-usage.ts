@@ -1,23 +1,38 @@
 /** Asks the data servers what each slot stores, and how often it is asked for. */
 
-import { json } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
+import { parseJsonOrThrow, type Schema } from '../protocol/json.ts'
 import { rangesHave } from '../protocol/slots.ts'
-import { LOAD_SECONDS, type SlotSizes, zeroForEachSlot } from '../server/status/slot-usage.ts'
+import {
+  LOAD_SECONDS,
+  perSlotSchema,
+  type SlotSizes,
+  slotSizesSchema,
+  zeroForEachSlot,
+} from '../server/status/slot-usage.ts'
+
 import { askServer, sourcesOf } from './backup/take-backup.ts'
 import type { ClusterTree } from './cluster-tree.ts'
 import { memberAccessOf } from './credentials.ts'
 
 type Access = Parameters<typeof memberAccessOf>[0]
 
-const ask = async (args: Access, server: Parameters<typeof askServer>[0], path: string): Promise<unknown> =>
-  json(await askServer(server, path, memberAccessOf(args)))
+async function ask<Answer>(
+  args: Access,
+  server: Parameters<typeof askServer>[0],
+  path: string,
+  schema: Schema<Answer>,
+): Promise<Answer> {
+  const answer = await text(await askServer(server, path, memberAccessOf(args)))
+  return parseJsonOrThrow(schema, answer, (problem) => new Error(`its answer cannot be read: ${problem}`))
+}
 
 /** Lets one member of a chain read all of its data. @throws no member does it. */
 export async function sizesOfChain(args: Access, tree: ClusterTree, chain: string): Promise<SlotSizes> {
   let problem = 'no member of it serves'
   for (const source of sourcesOf(tree, chain)) {
     try {
-      return (await ask(args, source, `/slot-sizes?chain=${chain}`)) as SlotSizes
+      return await ask(args, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
     } catch (error) {
       problem = `${source.name}: ${(error as Error).message.trim()}`
     }
@@ -37,11 +52,11 @@ export async function bytesOfSlots(args: Access, tree: ClusterTree): Promise<num
 /** Returns the requests a second for each slot, at all servers together. @throws a server does not answer. */
 export async function loadOfSlots(args: Access, { servers }: ClusterTree): Promise<number[]> {
   const asked = [...servers.values()].map((server) =>
-    ask(args, server, '/slot-load').catch(({ message }: Error) => {
+    ask(args, server, '/slot-load', perSlotSchema).catch(({ message }: Error) => {
       throw new Error(`${server.server} does not tell its load: ${message.trim()}`)
     }),
   )
-  const counts = (await Promise.all(asked)) as number[][]
+  const counts = await Promise.all(asked)
   return zeroForEachSlot().map(
     (_, slot) => counts.reduce((sum, one) => sum + (one[slot] ?? 0), 0) / LOAD_SECONDS,
   )

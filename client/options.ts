@@ -1,4 +1,5 @@
 /** The options and results of single operations. */
+import type { DataServerStatus } from '../protocol/status.ts'
 import type { Bytes, ConditionOptions, ConsistencyOption, ExpiryOptions } from './arguments.ts'
 import type { ReadPolicy } from './core/events.ts'
 import type { StoredValue } from './stored-value.ts'
@@ -83,5 +84,5 @@ export interface TransactionOutcome {
 
 /** The status of one server, or the error that kept it from answering. */
 export type ServerStatus =
-  | { readonly server: string; readonly status: unknown; readonly error: null }
+  | { readonly server: string; readonly status: DataServerStatus; readonly error: null }
   | { readonly server: string; readonly status: null; readonly error: Error }

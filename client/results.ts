@@ -1,8 +1,11 @@
 /** Turns what the protocol answers into what callers get. */
+
 import { isRoot, rootOf } from '../protocol/collections.ts'
 import type { Versioned, WriteResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
+import { parseJsonOrThrow } from '../protocol/json.ts'
+import { dataServerStatusSchema } from '../protocol/status.ts'
 import type { OperationResult } from './core/events.ts'
 import type { ServerStatus, TransactionOutcome, WriteOutcome } from './options.ts'
 import { StoredValue } from './stored-value.ts'
@@ -51,9 +54,11 @@ export function collectionIn(result: OperationResult, keys: readonly Key[]): Sto
 
 /** Reads a server's own status from its answer. */
 export function statusOf(server: string, result: OperationResult): ServerStatus {
+  const json = result.type === 'status' ? result.json : ''
+  const refuse = (problem: string) => new Error(`status of ${server}: ${problem}`)
   try {
-    return { server, status: JSON.parse(result.type === 'status' ? result.json : ''), error: null }
-  } catch (cause) {
-    return { server, status: null, error: new Error(`status of ${server}: it is not JSON`, { cause }) }
+    return { server, status: parseJsonOrThrow(dataServerStatusSchema, json, refuse), error: null }
+  } catch (error) {
+    return { server, status: null, error: error as Error }
   }
 }

@@ -1,15 +1,18 @@
+import * as v from 'valibot'
+import type { ChainId, Epoch, Incarnation, ServerId } from './ids.ts'
 import {
-  asChainId,
-  asEpoch,
-  asIncarnation,
-  asServerId,
-  type ChainId,
-  type Epoch,
-  type Incarnation,
-  isNodeId,
-  type ServerId,
-} from './ids.ts'
-import { SLOT_COUNT, type SlotRange } from './slots.ts'
+  chainId,
+  count,
+  epoch,
+  ifValid,
+  incarnation,
+  lenientObject,
+  parseJson,
+  type Schema,
+  serverId,
+  slotRanges,
+} from './json.ts'
+import type { SlotRange } from './slots.ts'
 
 /** One replica's place in a configuration. */
 export interface Member {
@@ -100,84 +103,43 @@ export function successorOf(config: ChainConfig, server: ServerId): Member | nul
 /** Encodes a configuration for its znode: JSON, so that any ZooKeeper shell shows it. */
 export const configToJson = (config: ChainConfig): string => JSON.stringify(config)
 
+export const joinerSchema = v.object({ server: serverId, incarnation })
+export const memberSchema = v.object({
+  ...joinerSchema.entries,
+  serving: v.boolean(),
+  leaving: v.fallback(v.boolean(), false),
+})
+
+export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
+  lenientObject({
+    chain: chainId,
+    epoch,
+    members: v.array(memberSchema),
+    joining: v.nullish(joinerSchema, null),
+    slots: slotRanges,
+    yielding: ifValid(v.literal(true)),
+    moving: ifValid(v.object({ number: count, from: chainId, to: chainId, slots: slotRanges })),
+    moved: ifValid(v.object({ number: count, with: chainId })),
+    givenUpTo: ifValid(count),
+    removed: ifValid(v.literal(true)),
+  }),
+  v.transform((config): ChainConfig => removedOnlyIfEmpty(config)),
+  v.check(namesEachServerOnce, 'a configuration that names each server once'),
+)
+
 /** Checks what a znode or a peer says. @returns null if it is no configuration. */
-export function configFromJson(json: string): ChainConfig | null {
-  try {
-    return configFromData(JSON.parse(json))
-  } catch {
-    return null
-  }
+export const configFromJson = (json: string): ChainConfig | null => parseJson(chainConfigSchema, json)
+
+/** Ignores the mark `removed` on a chain that still has members or slots. */
+function removedOnlyIfEmpty(config: ChainConfig): ChainConfig {
+  const { removed, ...existing } = config
+  return removed && (config.members.length > 0 || config.slots.length > 0) ? existing : config
 }
 
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null
-const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
-
-const isName = (value: unknown): value is string => typeof value === 'string' && isNodeId(value)
-
-export function configFromData(data: unknown): ChainConfig | null {
-  // Only plain names pass, because they become names of directories and peers.
-  if (!isRecord(data) || !isName(data['chain']) || !isCount(data['epoch'])) return null
-  const { members, slots, joining } = data
-  if (!Array.isArray(members) || !Array.isArray(slots)) return null
-  const parsedMembers = members.map(memberFromData)
-  const parsedJoiner = joining === null || joining === undefined ? null : joinerFromData(joining)
-  if (parsedMembers.includes(null) || parsedJoiner === undefined || !slots.every(isSlotRange)) return null
-  const config: ChainConfig = {
-    chain: asChainId(data['chain']),
-    epoch: asEpoch(data['epoch']),
-    members: parsedMembers.filter((member) => member !== null),
-    joining: parsedJoiner,
-    slots,
-    ...(data['yielding'] === true && { yielding: true }),
-    ...movesFromData(data),
-    ...(isCount(data['givenUpTo']) && { givenUpTo: data['givenUpTo'] }),
-    ...(data['removed'] === true && members.length === 0 && slots.length === 0 && { removed: true }),
-  }
-  const names = [
-    ...config.members.map((member) => member.server),
-    ...(parsedJoiner ? [parsedJoiner.server] : []),
-  ]
-  return new Set(names).size === names.length ? config : null
+function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
+  const servers = [...members, ...(joining === null ? [] : [joining])].map(({ server }) => server)
+  return new Set(servers).size === servers.length
 }
-
-function movesFromData({ moving, moved }: Record<string, unknown>): Pick<ChainConfig, 'moving' | 'moved'> {
-  const ended = isRecord(moved) && isCount(moved['number']) && isName(moved['with']) ? moved : null
-  const move = isRecord(moving) ? moveFromData(moving) : null
-  return {
-    ...(move !== null && { moving: move }),
-    ...(ended !== null && {
-      moved: { number: ended['number'] as number, with: asChainId(ended['with'] as string) },
-    }),
-  }
-}
-
-function moveFromData({ number, from, to, slots }: Record<string, unknown>): SlotMove | null {
-  if (!isCount(number) || !isName(from) || !isName(to) || !Array.isArray(slots)) return null
-  return slots.every(isSlotRange) ? { number, from: asChainId(from), to: asChainId(to), slots } : null
-}
-
-function memberFromData(data: unknown): Member | null {
-  if (!isRecord(data) || !isName(data['server']) || !isCount(data['incarnation'])) return null
-  if (typeof data['serving'] !== 'boolean') return null
-  return {
-    server: asServerId(data['server']),
-    incarnation: asIncarnation(data['incarnation']),
-    serving: data['serving'],
-    leaving: data['leaving'] === true,
-  }
-}
-
-function joinerFromData(data: unknown): Joiner | undefined {
-  if (!isRecord(data) || !isName(data['server']) || !isCount(data['incarnation'])) return undefined
-  return { server: asServerId(data['server']), incarnation: asIncarnation(data['incarnation']) }
-}
-
-export const isSlotRange = (range: unknown): range is SlotRange =>
-  Array.isArray(range) &&
-  range.length === 2 &&
-  range.every((slot) => isCount(slot) && slot < SLOT_COUNT) &&
-  range[0] <= range[1]
 
 /** The receivers of a message from another chain, whose sender need not know the members of theirs. */
 export type Addressee = 'head' | 'members' | { readonly server: ServerId }

@@ -1,5 +1,8 @@
+import * as v from 'valibot'
 import type { ChainConfig } from './chain-config.ts'
-import type { ChainId, Epoch, Incarnation, ServerId } from './ids.ts'
+import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
+import { count, ifValid, lenientObject, positiveCount, type Schema, validByName, validItems } from './json.ts'
+import { SLOT_COUNT } from './slots.ts'
 
 /** When an entry counts as `durable` at a replica (ARCHITECTURE §3.1). */
 export const DURABILITIES = ['sync', 'interval', 'memory'] as const
@@ -61,6 +64,21 @@ export interface ClusterOptions {
    */
   readonly replaced?: string
 }
+
+export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
+  clusterId: v.string(),
+  chainCount: v.pipe(positiveCount, v.maxValue(SLOT_COUNT)),
+  replicationFactor: positiveCount,
+  durability: v.picklist(DURABILITIES),
+  replication: v.optional(v.picklist(REPLICATIONS), 'craq'),
+  sessionTimeoutMs: count,
+  autoBalance: ifValid(v.literal(true)),
+  unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
+  chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
+  generation: ifValid(positiveCount),
+  revision: ifValid(positiveCount),
+  replaced: ifValid(v.string()),
+})
 
 /** Number of members that this chain should have now. */
 export const membersWanted = (

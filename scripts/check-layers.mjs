@@ -90,8 +90,8 @@ const USES_NODE = {
   'sim/redis/settle-promises.ts': ['process'],
 }
 
-/** Packages that compute and do nothing else, and the folder that may use them. */
-const PURE_PACKAGES = { msgpackr: 'protocol' }
+/** Packages that compute and do nothing else, and the only folder that may use them. Null: any. */
+const PURE_PACKAGES = { msgpackr: 'protocol', valibot: null }
 
 /** Folders where `process` may be a simulated one. */
 const SIMULATED = ['replication', 'sim', 'compare', 'learn']
@@ -225,7 +225,8 @@ function checkPurity(source, reachedFrom, folders) {
 }
 
 function mayUsePackage(path, specifier) {
-  return Object.hasOwn(PURE_PACKAGES, specifier) && path.startsWith(`${PURE_PACKAGES[specifier]}/`)
+  if (!Object.hasOwn(PURE_PACKAGES, specifier)) return false
+  return PURE_PACKAGES[specifier] === null || path.startsWith(`${PURE_PACKAGES[specifier]}/`)
 }
 
 function whyNotPackage(specifier) {

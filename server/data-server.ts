@@ -13,6 +13,7 @@ import { type Addressee, addressed, type ChainConfig } from '../protocol/chain-c
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { READERS, type ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../protocol/ids.ts'
+import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
 import { asError } from '../runtime/as-error.ts'
 import type { ListenerTimes } from './clients/listener-times.ts'
@@ -436,7 +437,7 @@ export class DataServer {
     return this.#reconfigurations.countOf(chain)
   }
 
-  status() {
+  status(): DataServerStatus {
     return {
       managerNotes: this.managerNotes,
       server: this.id,
@@ -472,5 +473,3 @@ export class DataServer {
     await this.#wal.close()
   }
 }
-
-export type DataServerStatus = ReturnType<DataServer['status']>

@@ -1,21 +1,27 @@
 /** The file of a backup. It gets its name only when it is complete and on the disk. */
+
 import { createHash, type Hash } from 'node:crypto'
 import { createReadStream, existsSync, rmSync, statSync } from 'node:fs'
 import { type FileHandle, link, open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import * as v from 'valibot'
 import {
   BackupDamagedError,
   type BackupEnd,
   type BackupHead,
   type Block,
+  backupEndSchema,
+  backupHeadSchema,
   type ChainEnd,
   type ChainHead,
+  chainEndSchema,
+  chainHeadSchema,
   countItems,
   encodeJson,
   jsonOf,
   MAGIC,
   readBlocks,
-  type SavedZnode,
+  savedZnodesSchema,
 } from '../../server/backup/format.ts'
 
 /** Returns the path itself, or a new name if the path is a directory. */
@@ -187,10 +193,10 @@ class Order {
         return 0
       case 'znodes':
         if (this.#chains.length > 0) throw new BackupDamagedError('znodes stand behind a chain')
-        this.#znodes += jsonOf<readonly SavedZnode[]>(block).length
+        this.#znodes += jsonOf(savedZnodesSchema, block).length
         return 0
       case 'chain':
-        this.#chain = jsonOf<ChainHead>(block)
+        this.#chain = jsonOf(chainHeadSchema, block)
         this.#chains.push(this.#chain)
         this.#came = { items: 0, keys: 0 }
         return 0
@@ -200,10 +206,10 @@ class Order {
         return keys
       }
       case 'chain-end':
-        this.#endChain(jsonOf<ChainEnd>(block))
+        this.#endChain(jsonOf(chainEndSchema, block))
         return 0
       case 'end':
-        this.#end = jsonOf<BackupEnd>(block)
+        this.#end = jsonOf(backupEndSchema, block)
         if (this.#end.sha256 !== sha256() || this.#end.items !== this.#items)
           throw new BackupDamagedError('its SHA-256, or the number of its items, is not what was written')
         return 0
@@ -228,9 +234,10 @@ class Order {
   }
 }
 
+/** Looks at the format first, because the head of a newer format may have other fields. */
 function headOf(block: Block): BackupHead {
-  const head = jsonOf<BackupHead>(block)
-  if (head.format !== 1 && head.format !== 2)
-    throw new BackupDamagedError(`it has format ${head.format}, and this program reads formats 1 and 2`)
-  return head
+  const { format } = jsonOf(v.object({ format: v.number() }), block)
+  if (format !== 1 && format !== 2)
+    throw new BackupDamagedError(`it has format ${format}, and this program reads formats 1 and 2`)
+  return jsonOf(backupHeadSchema, block)
 }

@@ -7,8 +7,9 @@ import {
   BackupDamagedError,
   type BackupEnd,
   type BackupHead,
-  type ChainEnd,
   type ChainHead,
+  chainEndSchema,
+  chainHeadSchema,
   countItems,
   encodeJson,
   jsonOf,
@@ -177,7 +178,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {
     if (block.type === 'chain') {
-      head = jsonOf<ChainHead>(block)
+      head = jsonOf(chainHeadSchema, block)
       if (head.chain !== chain || head.clusterId !== clusterId)
         throw new BackupDamagedError(`it sent ${head.chain} of the cluster ${head.clusterId}`)
       told.onBegun?.(head.keys)
@@ -190,7 +191,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
     }
     await writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
-    const end = jsonOf<ChainEnd>(block)
+    const end = jsonOf(chainEndSchema, block)
     if (head === null || end.items !== items || head.keys !== keys)
       throw new BackupDamagedError(`${items} items came, of ${end.items}`)
     writer.addItems(items)

@@ -1,6 +1,6 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { LiveHealth } from '../../learn/live/snapshot.ts'
-import { MIB, reportOf } from '../cluster-status.ts'
+import { MIB } from '../cluster-status.ts'
 import { command } from '../command.ts'
 import { lookAtAll } from '../health/look.ts'
 import { type Findings, problemsOf } from '../health/problems.ts'
@@ -64,20 +64,15 @@ function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
     sessionMs: null,
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
-  const ofServers = servers.map((asked) => {
-    const { server } = asked
-    const { version = null, leaseMs, disk, residentBytes } = reportOf(asked)
-    const lease = leaseMs === undefined ? 'does not answer' : leaseMs > 0 ? 'has a lease' : 'has no lease'
-    return {
-      process: server,
-      state: lease,
-      version,
-      freeMiB: disk ? Math.round(disk.freeBytes / MIB) : null,
-      memoryMiB: residentBytes === undefined ? null : Math.round(residentBytes / MIB),
-      sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
-      certificateDays: certificates.get(server) ?? null,
-    }
-  })
+  const ofServers = servers.map(({ server, status }) => ({
+    process: server,
+    state: status === null ? 'does not answer' : status.leaseMs > 0 ? 'has a lease' : 'has no lease',
+    version: status?.version ?? null,
+    freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
+    memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),
+    sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
+    certificateDays: certificates.get(server) ?? null,
+  }))
   return [...ofCoordinators, ...ofServers]
 }
 

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
-import { jsonOf, type SavedZnode } from '../../server/backup/format.ts'
+import { jsonOf, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
 import { toWhole } from '../arguments.ts'
 import { keysIn, readBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
@@ -65,7 +65,7 @@ async function restoreTree(args: Arguments): Promise<void> {
   const znodes: SavedZnode[] = []
   await readBackup(args.file, {
     onBlock: async (block) => {
-      if (block.type === 'znodes') znodes.push(...jsonOf<readonly SavedZnode[]>(block))
+      if (block.type === 'znodes') znodes.push(...jsonOf(savedZnodesSchema, block))
     },
   })
   const restored = await withEnsemble({ ...args, endless: true }, (client) =>

@@ -3,10 +3,11 @@
 import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { addressText } from '../../protocol/address.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
-import { chainsOf, reportOf } from '../cluster-status.ts'
+import { chainsOf, statusesOf } from '../cluster-status.ts'
 import { readClusterTree } from '../cluster-tree.ts'
 import { type EnsembleArguments, withEnsemble } from '../ensemble.ts'
 import { clientAddressesOf, readConfig } from '../ensemble-members.ts'
@@ -26,7 +27,7 @@ export async function lookAtAll(
   const coordinators = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
   const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${addressText(address)}`, address] as const),
-    ...servers.flatMap((server) => httpListenerOf(server)),
+    ...statusesOf(servers).flatMap(httpListenerOf),
   ])
   const certificates = new Map<string, number>()
   for (const [process, listener] of tls === null ? [] : listeners) {
@@ -56,9 +57,8 @@ async function lookAtCoordinator(address: Address, tls: TlsSource | null): Promi
   }
 }
 
-function httpListenerOf(asked: ServerStatus): [string, Address][] {
-  const { address, httpPort } = reportOf(asked)
-  return address && httpPort ? [[asked.server, { host: address.host, port: httpPort }]] : []
+function httpListenerOf({ server, address, httpPort }: DataServerStatus): [string, Address][] {
+  return address && httpPort ? [[server, { host: address.host, port: httpPort }]] : []
 }
 
 /** Days until the certificate that a process shows expires; null: it shows none. */

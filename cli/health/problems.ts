@@ -1,7 +1,7 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import { alarmsOf, type ChainPicture, notesOf, reportOf } from '../cluster-status.ts'
+import { alarmsOf, type ChainPicture, lagOf, notesOf, statusesOf } from '../cluster-status.ts'
 import type { ClusterTree } from '../cluster-tree.ts'
 import type { SeenMember } from '../look-at-members.ts'
 import { notYetTimed } from '../session-timeouts.ts'
@@ -82,7 +82,7 @@ function coordinatorProblems({ coordinators }: Findings): string[] {
 
 /** Tells if coordinators run another version than the data servers. `alarmsOf` compares only the latter. */
 function versionProblems({ coordinators, servers }: Findings): string[] {
-  const told = servers.flatMap((server) => reportOf(server).version ?? [])
+  const told = statusesOf(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
   const [version] = told
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
@@ -91,25 +91,25 @@ function versionProblems({ coordinators, servers }: Findings): string[] {
   return [`several versions run: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
-const chainProblems = ({ chain, members, wanted, rows, last }: ChainPicture): string[] => [
-  ...(wanted !== null && members.filter(({ serving }) => serving).length < wanted
-    ? [`${chain} has fewer than ${wanted} serving members: if this lasts, start another server`]
-    : []),
-  ...rows.flatMap(({ server, replica }) =>
-    members.some((member) => member.server === server) && last - replica.last > LAG_MAX
-      ? [
-          `${server} lacks ${last - replica.last} entries of ${chain}: look at its disk, its network and its load`,
-        ]
-      : [],
-  ),
-]
+function chainProblems(picture: ChainPicture): string[] {
+  const { chain, members, wanted, rows } = picture
+  const problems: string[] = []
+  if (wanted !== null && members.filter(({ serving }) => serving).length < wanted)
+    problems.push(`${chain} has fewer than ${wanted} serving members: if this lasts, start another server`)
+  for (const { server, replica } of rows) {
+    const lag = lagOf(picture, replica)
+    if (lag > LAG_MAX && members.some((member) => member.server === server))
+      problems.push(`${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`)
+  }
+  return problems
+}
 
 /** Servers without a lease, although the coordinators work. Without coordinators, nobody has one. */
 function leaseProblems({ servers, coordinators }: Findings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
-  return servers.flatMap((asked) =>
-    reportOf(asked).leaseMs === 0
-      ? [`${asked.server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
+  return statusesOf(servers).flatMap(({ server, leaseMs }) =>
+    leaseMs === 0
+      ? [`${server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
       : [],
   )
 }

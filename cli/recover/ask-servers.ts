@@ -2,11 +2,12 @@
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { statusOf } from '../../client/results.ts'
 import { addressText } from '../../protocol/address.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import type { DataServerStatus } from '../../server/data-server.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import { parseAddress } from '../options.ts'
 import { credentialsFor, type StoreArguments } from '../store.ts'
@@ -51,15 +52,15 @@ export async function askServers(
       }
       const silent = [...asked].filter(([, { status, map }]) => status === null || map === null)
       if (silent.length === 0 || performance.now() > untilMs) return [...asked.values()]
-      for (const [peer] of silent) transport.send(peer, questions())
+      for (const [peer] of silent) transport.send(peer, requests())
     }
   } finally {
     await transport.close()
   }
 }
 
-/** Make new bodies for each request, because the transport keeps them. */
-const questions = () =>
+/** Makes a new payload each time, because the transport keeps it. */
+const requests = () =>
   encodeClientBatch([
     { type: 'status-request', call: 1 },
     { type: 'map-request', call: 2 },
@@ -76,12 +77,15 @@ function open(args: StoreArguments, asked: ReadonlyMap<string, Pending>): Promis
     ...(user !== undefined && password !== undefined && { credentials: { user, password } }),
     ...(tls && transport === 'tcp' && { tls }),
     events: {
-      onPayload: (from, body) => {
+      onPayload: (from, payload) => {
         const one = asked.get(from)
-        for (const message of one === undefined ? [] : decodeServerBatch(body)) {
-          if (one !== undefined && message.type === 'status-reply')
-            one.status = JSON.parse(message.json) as DataServerStatus
-          if (one !== undefined && message.type === 'map-reply') one.map = message.map
+        if (one === undefined) return
+        for (const message of decodeServerBatch(payload)) {
+          if (message.type === 'map-reply') one.map = message.map
+          if (message.type !== 'status-reply') continue
+          const { status, error } = statusOf(one.address, { type: 'status', json: message.json })
+          one.status = status
+          if (error !== null) one.error = error.message
         }
       },
       onDown: (peer, reason) => {

@@ -193,7 +193,7 @@ function running(cluster: LocalCluster, broker: Broker | null): Omit<RunningSyst
     async traffic() {
       const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
       const sum = (what: 'messages' | 'bytes' | 'syncs') =>
-        statuses.reduce((total, status) => total + (status?.traffic[what] ?? 0), 0)
+        statuses.reduce((total, status) => total + (status?.traffic?.[what] ?? 0), 0)
       if (statuses.includes(null)) return null
       return { messages: sum('messages'), bytes: sum('bytes'), syncs: sum('syncs') }
     },

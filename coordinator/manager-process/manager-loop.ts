@@ -3,6 +3,7 @@
  * compare-and-set. The chains do not depend on it for their safety: an old view, two leaders at once or a
  * lost reply can only make a write fail (ARCHITECTURE §4).
  */
+
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
@@ -36,6 +37,7 @@ import { createCluster, ensureFolders, type FoundCluster, readCluster } from './
 import { Pace } from './pace.ts'
 import { stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
+import type { ManagerStatus } from './status.ts'
 import { ownPart, TreeMirror } from './tree-mirror.ts'
 
 export interface ManagerOptions {
@@ -59,20 +61,6 @@ interface ManagerPorts extends ControlPorts {
   readonly newClusterId: () => string
   /** The access list of the cluster's znodes; null: everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
-}
-
-export interface ManagerStatus {
-  readonly name: string
-  readonly session: CoordinatorState
-  readonly leads: boolean
-  readonly cluster: ClusterOptions | null
-  /** The reasons why chains waited in the last round. */
-  readonly waiting: readonly ChainNote[]
-  /** Chains whose members share a zone although there are others. */
-  readonly misplaced: readonly ChainNote[]
-  /** The last configuration that this manager wrote. */
-  readonly lastChange: string | null
-  readonly changes: number
 }
 
 export interface Manager {

@@ -1,4 +1,5 @@
 /** A manager in a process of its own, and its http listener. */
+
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
@@ -8,6 +9,7 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import type { ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
+import { unreadyReason } from './status.ts'
 
 /** @throws where the http port is taken. */
 export async function startManagerProcess(
@@ -46,14 +48,10 @@ export async function startManagerProcess(
       tls,
       status,
       unhealthy: () => null, // a bug ends the process
-      unready: () => {
-        const { session, cluster } = status()
-        if (session !== 'connected') return `no session with the coordinators: ${session}`
-        return cluster === null ? 'the options of the cluster are not known yet' : null
-      },
+      unready: () => unreadyReason(status()),
       metrics: async () => {
         const { managerMetrics } = await import('./metrics.ts')
-        return managerMetrics(() => ({ manager: status() }))
+        return managerMetrics(() => ({ status: { manager: status() } }))
       },
     })
     options.logger.info({ name: options.name, http: http.port }, 'manager is up')

@@ -1,16 +1,16 @@
 /** The metrics of a manager, in a process of its own or in that of a coordinator. */
 
 import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
-import type { ManagerStatus } from './manager-loop.ts'
+import type { ManagerStatus } from './status.ts'
 
-export interface ManagerView {
-  /** Null: there is no manager in this process. */
-  readonly manager: ManagerStatus | null
+interface ManagerView {
+  /** `manager` is null if there is none in this process. */
+  readonly status: { readonly manager: ManagerStatus | null }
 }
 
 /** A number of the manager; null if there is none. */
 const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
-  gauge(name, help, ({ manager }: ManagerView) => (manager === null ? null : value(manager)))
+  gauge(name, help, ({ status: { manager } }: ManagerView) => (manager === null ? null : value(manager)))
 
 export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
   gaugeOf('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
@@ -20,7 +20,7 @@ export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
   counter(
     'catenary_manager_changes_total',
     'Configurations that it has written',
-    ({ manager }) => manager?.changes ?? null,
+    ({ status: { manager } }) => manager?.changes ?? null,
   ),
   gaugeOf(
     'catenary_manager_waiting_chains',

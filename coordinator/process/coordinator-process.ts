@@ -9,6 +9,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import { nodeControlPorts, type SessionAccess } from '../../runtime/node-control-ports.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
 import { followUsers, guardOf } from '../../runtime/security/guard.ts'
 import { linkProof, noteBroker } from '../../runtime/security/link-proof.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
@@ -21,6 +22,7 @@ import { membersOf } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
 import { openCoordinatorDirectory } from './coordinator-directory.ts'
 import { type EnsembleMember, type ListenerSettings, ownMember } from './options.ts'
+import { type CoordinatorStatus, unreadyReason } from './status.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -60,7 +62,6 @@ export async function startCoordinatorProcess(
   ownMember(options) // before a directory is made for a member that is none
   const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
-  let failure: Error | null = null
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
@@ -78,10 +79,7 @@ export async function startCoordinatorProcess(
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     logger,
-    onFailure: (error) => {
-      failure = error
-      logger.error({ err: error }, 'this coordinator has stopped taking part')
-    },
+    onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
   // The manager prefers the member of its own process, so that it sees what this process sees, and survives
   // with it. A member that the log no longer names may serve an old tree.
@@ -99,7 +97,7 @@ export async function startCoordinatorProcess(
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
-    ...httpAnswers({ member, manager, tls, dataPath: data.path, failure: () => failure }),
+    ...httpAnswers({ member, manager, tls, dataPath: data.path }),
   })
   logger.info(
     { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
@@ -124,28 +122,25 @@ function httpAnswers(parts: {
   readonly manager: Manager | null
   readonly tls: NodeTls | null
   readonly dataPath: string
-  readonly failure: () => Error | null
 }) {
-  const { member, manager, tls, dataPath, failure } = parts
-  const unready = () => (member.status().leader === null ? 'no leader of the coordinators is known' : null)
+  const { member, manager, tls, dataPath } = parts
+  const status = (): CoordinatorStatus => ({
+    ...member.status(),
+    version: packageVersion(),
+    ensemble: member.memberAddresses.map(addressText),
+    disk: diskSpaceAt(dataPath),
+    manager: manager?.status() ?? null,
+  })
   return {
-    status: () => ({
-      ...member.status(),
-      ensemble: member.memberAddresses.map(addressText),
-      disk: diskSpaceAt(dataPath),
-      manager: manager?.status() ?? null,
-    }),
-    unhealthy: () => failure()?.message ?? null,
-    unready,
+    status,
+    unhealthy: () => member.status().failure,
+    unready: () => unreadyReason(member.status()),
     metrics: async () => {
       const { coordinatorMetrics } = await import('./metrics.ts')
       return coordinatorMetrics(() => ({
-        status: member.status(),
+        status: status(),
         operationTimes: member.operationTimes,
         syncTimes: member.syncTimes,
-        unready: failure()?.message ?? unready(),
-        disk: diskSpaceAt(dataPath),
-        manager: manager?.status() ?? null,
         certificateSeconds: tls?.secondsLeft ?? null,
       }))
     },

@@ -26,7 +26,7 @@ import { processFactsOf } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SECRETS } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
-import type { CoordinatorStatus } from './status.ts'
+import type { MemberStatus } from './status.ts'
 
 export interface Coordinator {
   readonly clientAddress: Address
@@ -34,7 +34,7 @@ export interface Coordinator {
   readonly peerAddress: Address | null
   /** Addresses of all members, as the log has them; empty before the ensemble has written them down. */
   readonly memberAddresses: readonly Address[]
-  status(): CoordinatorStatus
+  status(): MemberStatus
   /** Time from the arrival of a packet to its reply, by operation, since the start or `srst`. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
   /** Times of the log's fdatasyncs. */
@@ -108,7 +108,7 @@ class MemberHost implements Coordinator {
     return this.#member?.listener.traffic.byOperation ?? new Map()
   }
 
-  status(): CoordinatorStatus {
+  status(): MemberStatus {
     if (this.#member === null) throw new Error('the coordinator has not started')
     return this.#member.status()
   }

@@ -32,13 +32,14 @@ import { handOver } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { listenerLimits } from './listener-limits.ts'
 import type { MemberPorts, Recovered } from './member-ports.ts'
+import { factsIn, statusIn, type View } from './member-status.ts'
 import { type MemberSettings, memberNumberOf } from './options.ts'
 import type { PeerMessage, PeerPayload } from './peer-messages.ts'
 import { RaftHost, type RaftUser } from './raft-host.ts'
 import { SessionKeeper } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { StateMachine } from './state-machine.ts'
-import { type CoordinatorStatus, factsIn, statusIn, type View } from './status.ts'
+import type { MemberStatus } from './status.ts'
 
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
@@ -464,7 +465,7 @@ export class CoordinatorMember {
     }
   }
 
-  status(): CoordinatorStatus {
+  status(): MemberStatus {
     return statusIn(this.#view)
   }
 

@@ -4,17 +4,14 @@ import type { LatencyHistogram } from '../../runtime/latency.ts'
 import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
 import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
 import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
-import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { MANAGER_FAMILIES, type ManagerView } from '../manager-process/metrics.ts'
-import type { CoordinatorStatus } from './status.ts'
+import { MANAGER_FAMILIES } from '../manager-process/metrics.ts'
+import { type CoordinatorStatus, unreadyReason } from './status.ts'
 
-export interface CoordinatorView extends ManagerView, CertificateView {
+export interface CoordinatorView extends CertificateView {
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
   readonly syncTimes: LatencyHistogram
-  readonly unready: string | null
-  readonly disk: DiskSpace | null
 }
 
 export const coordinatorMetrics = (look: () => CoordinatorView): MetricPage<CoordinatorView> =>
@@ -29,11 +26,13 @@ const the =
     status[name]
 
 const MEMBER: readonly Family<CoordinatorView>[] = [
-  gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
+  gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
+    unreadyReason(status) === null ? 1 : 0,
+  ),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
     status.failure === null ? 1 : 0,
   ),
-  ...diskFamilies<CoordinatorView>(({ disk }) => disk),
+  ...diskFamilies<CoordinatorView>(({ status }) => status.disk),
   {
     type: 'histogram',
     name: 'catenary_coordinator_request_seconds',

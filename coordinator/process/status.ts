@@ -1,156 +1,75 @@
-import { asLogIndex } from '../raft/ids.ts'
-import { type Raft, type RaftStatus, statusOf } from '../raft/state.ts'
-import type { WatchTable } from '../znodes/watches.ts'
-import type { ServerFacts } from '../zookeeper/server-view.ts'
-import type { ZookeeperListener } from '../zookeeper/service.ts'
-import type { StateMachine } from './state-machine.ts'
+/**
+ * What a coordinator says about itself at `/status`. This is the only description of it: readiness, metrics
+ * and the live view all read this type.
+ */
+import * as v from 'valibot'
+import type { Parsed } from '../../protocol/json.ts'
+import { diskSchema } from '../../protocol/status.ts'
+import { managerStatusSchema } from '../manager-process/status.ts'
 
-/** The status of a member, for the http listener and the demo. */
-export interface CoordinatorStatus {
-  readonly member: string
-  readonly role: RaftStatus['role']
-  readonly term: number
-  readonly leader: string | null
-  /** The vote in this term. */
-  readonly votedFor: string | null
-  /** Terms of the newest slots of the log, oldest first: at most `TERMS_MAX`. */
-  readonly recentTerms: readonly { readonly index: number; readonly term: number }[]
-  readonly commit: number
-  readonly applied: number
-  readonly lastIndex: number
-  readonly snapshotIndex: number
-  readonly sessions: number
-  readonly connections: number
-  readonly znodes: number
-  readonly watches: number
-  readonly ephemerals: number
-  /** Size of all paths and data; perhaps some seconds old. */
-  readonly dataBytes: number
-  /** The work of a restart: entries since the last snapshot, and the bytes of their commands. */
-  readonly logEntries: number
-  readonly logBytes: number
-  /** Leaders that this member has followed or been since it started. */
-  readonly elections: number
-  /** Requests of clients that are not answered yet. */
-  readonly outstanding: number
-  /** Packets of clients since the start or `srst`. */
-  readonly packetsReceived: number
-  readonly packetsSent: number
-  /** Time from the arrival of a packet to its reply, by operation. */
-  readonly latency: Readonly<Record<string, OperationLatency>>
-  /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
-  readonly peers: readonly { readonly member: string; readonly match: number; readonly lag: number }[]
+const number = v.number()
+const text = v.string()
+
+/** The part that the member of the ensemble reports. */
+export type MemberStatus = Parsed<typeof memberStatusSchema>
+const memberStatusSchema = v.object({
+  member: text,
   /** Why this member no longer takes part; `null` while it does. */
-  readonly failure: string | null
-}
+  failure: v.nullable(text),
 
-interface OperationLatency {
-  readonly count: number
-  readonly meanMs: number
-  readonly p50Ms: number
-  readonly p99Ms: number
-  readonly maxMs: number
-}
+  // Raft.
+  role: v.picklist(['leader', 'follower', 'candidate', 'pre-candidate', 'learner']),
+  term: number,
+  leader: v.nullable(text),
+  /** The vote in this term. */
+  votedFor: v.nullable(text),
+  /** Leaders that this member has followed or been since it started. */
+  elections: number,
+  /** Terms of the newest few entries of the log, oldest first. */
+  recentTerms: v.array(v.object({ index: number, term: number })),
+  commit: number,
+  applied: number,
+  lastIndex: number,
+  snapshotIndex: number,
+  /** The work of a restart: entries since the last snapshot, and the bytes of their commands. */
+  logEntries: number,
+  logBytes: number,
+  /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
+  peers: v.array(v.object({ member: text, match: number, lag: number })),
 
-/** The parts of a member that its status is read from. */
-export interface View {
-  readonly raft: Raft
-  readonly machine: StateMachine
-  readonly watches: WatchTable
-  readonly listener: ZookeeperListener
-  readonly elections: number
-  readonly upMs: number
-  readonly serving: boolean
-  readonly failure: Error | null
-}
+  // The tree.
+  sessions: number,
+  znodes: number,
+  ephemerals: number,
+  /** Size of all paths and data; perhaps some seconds old. */
+  dataBytes: number,
 
-export function statusIn(view: View): CoordinatorStatus {
-  const { raft, machine, watches, listener, failure } = view
-  const { self, role, term, leader, commit, last, snapshot, peers } = statusOf(raft)
-  const { entries, bytes } = machine.sinceSnapshot
-  return {
-    member: self,
-    role,
-    term,
-    leader,
-    votedFor: raft.votedFor,
-    recentTerms: recentTerms(raft),
-    commit,
-    applied: machine.applied.lastIndex,
-    lastIndex: last,
-    snapshotIndex: snapshot.lastIndex,
-    sessions: machine.tree.sessions.size,
-    connections: listener.connectionCount,
-    znodes: machine.tree.nodes.size,
-    watches: watches.count,
-    ephemerals: ephemeralCount(machine),
-    dataBytes: machine.tree.dataBytes,
-    logEntries: entries,
-    logBytes: bytes,
-    elections: view.elections,
-    outstanding: listener.outstanding,
-    packetsReceived: listener.traffic.received,
-    packetsSent: listener.traffic.sent,
-    latency: latencyByOperation(listener),
-    peers: peers.map(({ member, match }) => ({ member, match, lag: last - match })),
-    failure: failure?.message ?? null,
-  }
-}
+  // The clients of this member.
+  connections: number,
+  watches: number,
+  /** Requests that are not answered yet. */
+  outstanding: number,
+  /** Packets since the start or `srst`. */
+  packetsReceived: number,
+  packetsSent: number,
+  /** Time from the arrival of a packet to its reply, by operation. */
+  latency: v.record(
+    text,
+    v.object({ count: number, meanMs: number, p50Ms: number, p99Ms: number, maxMs: number }),
+  ),
+})
 
-const TERMS_MAX = 9
+export type CoordinatorStatus = Parsed<typeof coordinatorStatusSchema>
+export const coordinatorStatusSchema = v.object({
+  ...memberStatusSchema.entries,
+  version: text,
+  /** The client addresses of all members. */
+  ensemble: v.array(text),
+  disk: diskSchema,
+  /** Null: this process runs no manager. */
+  manager: v.nullable(managerStatusSchema),
+})
 
-function recentTerms({ log }: Raft): CoordinatorStatus['recentTerms'] {
-  const from = Math.max(log.base.lastIndex + 1, log.last - TERMS_MAX + 1)
-  if (from > log.last) return []
-  return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
-}
-
-function latencyByOperation({ traffic }: ZookeeperListener): Record<string, OperationLatency> {
-  const rows = [...traffic.byOperation].map(([op, histogram]) => [
-    op,
-    {
-      count: histogram.count,
-      meanMs: rounded(histogram.meanMs),
-      p50Ms: rounded(histogram.percentileMs(0.5)),
-      p99Ms: rounded(histogram.percentileMs(0.99)),
-      maxMs: rounded(histogram.maxMs),
-    },
-  ])
-  return Object.fromEntries(rows)
-}
-
-const rounded = (ms: number) => Math.round(ms * 1000) / 1000
-
-function ephemeralCount({ tree }: StateMachine): number {
-  let count = 0
-  for (const session of tree.sessions.values()) count += session.ephemerals.size
-  return count
-}
-
-/** The facts for the four-letter words. */
-export function factsIn({ raft, machine, elections, upMs, serving }: View): ServerFacts {
-  const { tree } = machine
-  const { peers, commit, snapshot } = statusOf(raft)
-  return {
-    serving,
-    mode: modeOf(raft),
-    zxid: tree.zxid,
-    nodeCount: tree.nodes.size,
-    ephemeralsCount: ephemeralCount(machine),
-    sessionCount: tree.sessions.size,
-    dataBytes: tree.dataBytes,
-    elections,
-    logEntries: machine.sinceSnapshot.entries,
-    snapshotZxid: snapshot.lastIndex,
-    upMs,
-    followers:
-      raft.role.type === 'leader'
-        ? { count: peers.length, synced: peers.filter(({ match }) => match >= commit).length }
-        : null,
-  }
-}
-
-function modeOf(raft: Raft): 'leader' | 'follower' | 'standalone' {
-  if (raft.voters.length === 1) return 'standalone'
-  return raft.role.type === 'leader' ? 'leader' : 'follower'
-}
+/** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
+export const unreadyReason = ({ failure, leader }: MemberStatus): string | null =>
+  failure ?? (leader === null ? 'no leader of the coordinators is known' : null)

@@ -4,6 +4,7 @@
  * change is allowed.
  */
 
+import * as v from 'valibot'
 import type { LogEntry } from './entry.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, asMemberId, NO_INDEX } from './ids.ts'
@@ -54,16 +55,12 @@ export function decodeMembership(command: Uint8Array | null): readonly MemberRow
   return membersOf(JSON.parse(decoder.decode(command.subarray(MAGIC.length))))
 }
 
+const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
+
 /** Rows as arrays of plain values, as they travel with a snapshot. @returns null for anything else. */
 export function membersOf(raw: unknown): readonly MemberRow[] | null {
-  if (!Array.isArray(raw)) return null
-  const members: MemberRow[] = []
-  for (const row of raw) {
-    if (!Array.isArray(row)) return null
-    const [id, voter, address] = row
-    if (typeof id !== 'string' || typeof voter !== 'boolean' || typeof address !== 'string') return null
-    members.push({ id: asMemberId(id), voter, address })
-  }
+  if (!v.is(rowsSchema, raw)) return null
+  const members = raw.map(([id, voter, address]) => ({ id: asMemberId(id), voter, address }))
   return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
 }
 

@@ -2,7 +2,9 @@
  * The state of a real cluster, as the page gets it. Plain data, which the server and the page read: nothing
  * of Node, nothing of the browser.
  */
+import type { CoordinatorStatus } from '../../coordinator/process/status.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 
 interface LiveMember {
   readonly server: string
@@ -66,31 +68,15 @@ interface LiveProcess {
   readonly isLate?: boolean
 }
 
-export interface LiveServer extends LiveProcess {
-  readonly incarnation: number
-  readonly leaseMs: number
-  readonly storage: string
-  readonly pendingRequests: number
-  readonly residentBytes: number
+export interface LiveServer
+  extends LiveProcess,
+    Pick<DataServerStatus, 'incarnation' | 'leaseMs' | 'storage' | 'pendingRequests' | 'residentBytes'> {
   readonly replicas: readonly LiveReplica[]
   readonly rates: LiveRates | null
 }
 
-export interface LiveCoordinator extends LiveProcess {
-  readonly role: string
-  readonly term: number
-  readonly leader: string | null
-  /** The candidate that it voted for in this term. */
-  readonly votedFor: string | null
-  /** The terms of the newest slots of its log, oldest first. */
-  readonly recentTerms: readonly { readonly index: number; readonly term: number }[]
-  readonly commit: number
-  readonly applied: number
-  readonly lastIndex: number
-  readonly sessions: number
-  readonly znodes: number
-  readonly watches: number
-  readonly manager: { readonly leads: boolean; readonly lastChange: string | null } | null
+export interface LiveCoordinator extends LiveProcess, Omit<CoordinatorStatus, 'role'> {
+  readonly role: CoordinatorStatus['role'] | 'silent'
 }
 
 export interface LiveSnapshot {

@@ -6,7 +6,7 @@ import { type Client, type ConnectOptions, connect, StoreError } from '../../cli
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { type Answer, ask } from './ask.ts'
 import type { CoordinatorAnswer, ServerAnswer } from './read-status.ts'
-import { readStatus } from './read-status.ts'
+import { readStatus, serverAnswer } from './read-status.ts'
 import {
   difference,
   type RequestTimes,
@@ -199,7 +199,8 @@ export class ClusterWatch {
       this.#ask(address, '/status'),
       this.#ask(address, '/metrics'),
     ])
-    return { ...this.#rowOf(address, readAnswer(status, address), status), metrics: metrics.text }
+    const read = status.text === null ? null : readStatus(status.text, address)
+    return { ...this.#rowOf(address, read, status), metrics: metrics.text }
   }
 
   /** Remembers what a process has said, or counts that it has not answered. */
@@ -230,7 +231,10 @@ export class ClusterWatch {
     ])
     const answered = all.map(({ server, status, error }): Row => {
       const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
-      const row = this.#rowOf(server, readStatus(status, server), { error: error?.message ?? null, isLate })
+      const row = this.#rowOf(server, status && serverAnswer(status, server), {
+        error: error?.message ?? null,
+        isLate,
+      })
       return { ...row, metrics: metrics[names.indexOf(server)] ?? null }
     })
     const absent = names.filter((name) => !all.some(({ server }) => server === name))
@@ -282,15 +286,6 @@ interface Row {
   readonly isLate: boolean
   readonly error: string | null
   readonly metrics: string | null
-}
-
-function readAnswer({ text }: Answer, address: string): Known | null {
-  if (text === null) return null
-  try {
-    return readStatus(JSON.parse(text), address)
-  } catch {
-    return null
-  }
 }
 
 const silentServer = (

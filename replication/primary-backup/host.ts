@@ -1,8 +1,8 @@
-import type { ReplicaStatus } from '../../chain/configuration.ts'
 import { replicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
 import {
   type HostedReplica,
   type HostOptions,

@@ -5,7 +5,6 @@
  */
 import { noChangefeed } from '../../chain/changefeed/changes.ts'
 import { failure, refuseWriteFields } from '../../chain/commands/refusals.ts'
-import type { ReplicaStatus } from '../../chain/configuration.ts'
 import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
@@ -33,6 +32,7 @@ import {
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
 import { type HostedReplica, type HostOptions, OutboxHost } from '../../server/hosting/replica-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
 import { CommittedWork } from './committed-work.ts'
@@ -158,27 +158,17 @@ export class QuorumHost extends OutboxHost {
       role: raft?.role.type ?? 'none',
       epoch: config?.epoch ?? 0,
       members: config?.members ?? [],
-      joining: null,
       serving: raft !== null && raft.leader !== null,
-      leaving: false,
       last,
       durable,
-      upstreamDurable: durable,
       commit,
       dirty: Math.max(0, last - commit),
-      holdsForeign: false,
       keys: store.keyCount,
       sessions: store.sessionCount,
       isLeaseValid: leaseMs > 0,
       leaseMs,
-      successor: null,
-      predecessor: null,
       receivingSnapshot: this.#log.isWaiting || raft?.incoming != null,
-      delegations: 0,
-      delegationWaitMs: 0,
       waitingReads: this.#reads.waiting,
-      suspects: null,
-      unread: null,
       counters: { writes: this.#writes, ...this.#reads.counters },
     }
   }

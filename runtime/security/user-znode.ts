@@ -2,7 +2,9 @@
  * The znode `/catenary/users/<name>`: a user's rights and the record of the password. It is checked
  * carefully, because an operator may have written it by hand.
  */
+import * as v from 'valibot'
 import { type Grant, grantFromText, MEMBER, textOfGrant } from '../../protocol/access.ts'
+import { count, parseJson } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ITERATIONS_MAX, ITERATIONS_MIN, type ScramRecord } from '../../protocol/scram.ts'
 
@@ -16,6 +18,7 @@ export const GRANTS_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64
 const KEY_BYTES = 32
+const BASE64_LENGTH_MAX = 199
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
@@ -27,26 +30,36 @@ export function problemOfName(name: string): string | null {
     : 'a name has 1 to 64 letters, digits, dots, dashes, underscores or @, and begins with a letter or a digit'
 }
 
+const grant = v.pipe(
+  v.string(),
+  v.maxLength(KEY_BYTES_MAX),
+  v.rawTransform(({ dataset, addIssue, NEVER }) => {
+    const read = grantFromText(dataset.value)
+    if (read === null) addIssue()
+    return read ?? NEVER
+  }),
+)
+const bytes = v.pipe(
+  v.string(),
+  v.maxLength(BASE64_LENGTH_MAX),
+  v.regex(/^[A-Za-z0-9+/]+={0,2}$/),
+  v.transform((text) => Buffer.from(text, 'base64')),
+)
+const userSchema = v.object({
+  // One grant that cannot be read refuses the whole user.
+  grants: v.pipe(v.array(grant), v.maxLength(GRANTS_MAX)),
+  salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
+  iterations: v.pipe(count, v.minValue(ITERATIONS_MIN), v.maxValue(ITERATIONS_MAX)),
+  storedKey: v.pipe(bytes, v.length(KEY_BYTES)),
+  serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
+})
+
 /** @returns null if the text holds no user. */
 export function userFromJson(json: string): UserZnode | null {
-  const data = parse(json)
-  if (data === null || !Array.isArray(data['grants']) || data['grants'].length > GRANTS_MAX) return null
-  const grants: Grant[] = []
-  for (const text of data['grants'] as unknown[]) {
-    // Refuse the whole user if one grant cannot be read.
-    const grant = typeof text === 'string' && text.length <= KEY_BYTES_MAX ? grantFromText(text) : null
-    if (grant === null) return null
-    grants.push(grant)
-  }
-  const { iterations } = data
-  if (typeof iterations !== 'number' || !Number.isSafeInteger(iterations)) return null
-  if (iterations < ITERATIONS_MIN || iterations > ITERATIONS_MAX) return null
-  const salt = bytesOf(data['salt'])
-  const storedKey = bytesOf(data['storedKey'])
-  const serverKey = bytesOf(data['serverKey'])
-  if (salt === null || salt.length < SALT_BYTES_MIN || salt.length > SALT_BYTES_MAX) return null
-  if (storedKey?.length !== KEY_BYTES || serverKey?.length !== KEY_BYTES) return null
-  return { grants, record: { salt, iterations, storedKey, serverKey } }
+  const user = parseJson(userSchema, json)
+  if (user === null) return null
+  const { grants, ...record } = user
+  return { grants, record }
 }
 
 export function userToJson({ grants, record }: UserZnode): string {
@@ -59,17 +72,3 @@ export function userToJson({ grants, record }: UserZnode): string {
     serverKey: base64(record.serverKey),
   })
 }
-
-function parse(json: string): Readonly<Record<string, unknown>> | null {
-  try {
-    const data: unknown = JSON.parse(json)
-    return typeof data === 'object' && data !== null ? (data as Record<string, unknown>) : null
-  } catch {
-    return null
-  }
-}
-
-const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
-
-const bytesOf = (value: unknown): Uint8Array | null =>
-  typeof value === 'string' && value.length < 200 && BASE64.test(value) ? Buffer.from(value, 'base64') : null

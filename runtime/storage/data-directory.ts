@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
+import * as v from 'valibot'
 import type { Incarnation } from '../../protocol/ids.ts'
 import { asIncarnation } from '../../protocol/ids.ts'
+import { ifValid, lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
 import { writeFileAtomically } from './atomic-file.ts'
@@ -17,22 +19,24 @@ const FORMAT = 2
 /** The format of 0.2.0. Version 0.1.0 wrote the same number, but did not write its version beside it. */
 const FORMAT_OLD = 1
 
-type DataDirectoryKind = 'server' | 'coordinator'
+/** The fields of `identity.json` that every format has, past and future. */
+const formatSchema = v.object({ format: v.optional(v.unknown()), version: v.optional(v.unknown()) })
 
 /** The content of `identity.json`. */
-interface Identity {
-  readonly format: number
-  readonly kind: DataDirectoryKind
-  readonly id: string
+type Identity = Parsed<typeof identitySchema>
+const identitySchema = lenientObject({
+  format: v.number(),
+  kind: v.picklist(['server', 'coordinator']),
+  id: v.string(),
   /** The cluster that the data belongs to; null until the process has joined one. */
-  readonly clusterId: string | null
+  clusterId: v.nullable(v.string()),
   /** A random id, drawn when the directory is created. It tells an emptied directory from the old one. */
-  readonly dataId: string
+  dataId: v.string(),
   /** The newest incarnation used; 0: none. */
-  readonly incarnation: number
+  incarnation: v.pipe(v.number(), v.safeInteger('a whole number')),
   /** Version of the program that used the directory last. Absent: 0.1.0 or older. */
-  readonly version?: string
-}
+  version: ifValid(v.string()),
+})
 
 /** A data directory with the expected identity, used by this process alone. */
 export interface DataDirectory {
@@ -81,7 +85,7 @@ export interface DataDirectory {
  */
 export function openDataDirectory(options: {
   path: string
-  kind: DataDirectoryKind
+  kind: Identity['kind']
   id: string
   logger?: Logger
   isTooOld?: (dataId: string) => boolean
@@ -213,34 +217,26 @@ function writeIdentity(file: string, identity: Identity): void {
 
 function readIdentity(file: string): Identity | null {
   if (!fs.existsSync(file)) return null
-  const refuse = (what: string) =>
+  const json = readText(file)
+  const refuse = (problem: string) =>
     new Error(
-      `${file} ${what}. If this server's data may be lost, move the directory away and start with an empty one.`,
+      `${file} is damaged: ${problem}. If this server's data may be lost, move the directory away and start with an empty one.`,
     )
-  let value: unknown
-  try {
-    value = JSON.parse(fs.readFileSync(file, 'utf8'))
-  } catch (cause) {
-    if (cause instanceof SyntaxError) throw new Error(refuse('is damaged').message, { cause })
-    throw new Error(
-      `${file} cannot be read, and may be whole: ${(cause as Error).message}${foreignOwner(file)}`,
-      {
-        cause,
-      },
-    )
-  }
-  if (typeof value !== 'object' || value === null) throw refuse('is damaged')
-  const { format, kind, id, clusterId, dataId, incarnation, version } = value as Record<string, unknown>
+  const { format, version } = parseJsonOrThrow(formatSchema, json, refuse)
   if (format !== FORMAT && format !== FORMAT_OLD)
     throw new Error(
       `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads formats ${FORMAT_OLD} and ${FORMAT}. Version ${String(version)} has written it: start that one; the data is not damaged`,
     )
-  if (kind !== 'server' && kind !== 'coordinator') throw refuse('is damaged: kind')
-  if (typeof id !== 'string' || typeof dataId !== 'string') throw refuse('is damaged: id')
-  if (clusterId !== null && typeof clusterId !== 'string') throw refuse('is damaged: clusterId')
-  if (typeof incarnation !== 'number' || !Number.isSafeInteger(incarnation))
-    throw refuse('is damaged: incarnation')
-  return { format, kind, id, clusterId, dataId, incarnation, ...(typeof version === 'string' && { version }) }
+  return parseJsonOrThrow(identitySchema, json, refuse)
+}
+
+function readText(file: string): string {
+  try {
+    return fs.readFileSync(file, 'utf8')
+  } catch (cause) {
+    const message = `${file} cannot be read, and may be whole: ${(cause as Error).message}${foreignOwner(file)}`
+    throw new Error(message, { cause })
+  }
 }
 
 /**

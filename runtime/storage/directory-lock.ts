@@ -1,16 +1,19 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
+import * as v from 'valibot'
+import { type Parsed, parseJson } from '../../protocol/json.ts'
 import { createFileAtomically, writeFileAtomically } from './atomic-file.ts'
 
 /**
  * The process that holds the lock. Its pid may belong to another process later, so its start time counts,
  * too.
  */
-interface Holder {
-  readonly pid: number
+type Holder = Parsed<typeof holderSchema>
+const holderSchema = v.object({
+  pid: v.number(),
   /** Boot id and start time in clock ticks (Linux); null if the system does not tell. */
-  readonly started: string | null
-}
+  started: v.nullable(v.string()),
+})
 
 export interface DirectoryLock {
   release(): void
@@ -109,13 +112,5 @@ function read(path: string): string | null {
 
 /** Returns null for a file that is no lock. It is treated like a dead process's. */
 function parse(content: string | null): Holder | null {
-  try {
-    const value: unknown = JSON.parse(content ?? 'null')
-    if (typeof value !== 'object' || value === null || !('pid' in value) || !('started' in value)) return null
-    const { pid, started } = value
-    if (typeof pid !== 'number' || !(typeof started === 'string' || started === null)) return null
-    return { pid, started }
-  } catch {
-    return null
-  }
+  return content === null ? null : parseJson(holderSchema, content)
 }

@@ -100,7 +100,7 @@ function begin(
 ): { head: Required<ChainHead>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
   const hosted = server.hosted(asChainId(name))
   if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
-  const { serving, leaving, receivingSnapshot, holdsForeign } = hosted.status
+  const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
   // The other chain may have the slots already, and may have acknowledged writes in them.

@@ -9,64 +9,69 @@
  * `head`, `znodes`, `chain`, `chain-end` and `end` are JSON. A server streams one chain, from `chain` to
  * `chain-end`; the client adds the rest.
  */
+
 import { crc32 } from 'node:zlib'
+import * as v from 'valibot'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { count, type Parsed, parseJsonOrThrow, type Schema, slotRanges } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import type { SlotRange } from '../../protocol/slots.ts'
-import type { Acl } from '../../protocol/zookeeper/records.ts'
 
 export const MAGIC = Buffer.from('CTNRYBK1', 'latin1')
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
-export interface BackupHead {
+export type BackupHead = Parsed<typeof backupHeadSchema>
+export const backupHeadSchema = v.object({
   /** 2: the file may contain znodes. */
-  readonly format: 1 | 2
-  readonly clusterId: string
+  format: v.picklist([1, 2]),
+  clusterId: v.string(),
   /** An ISO 8601 time. */
-  readonly begunAt: string
-  readonly chains: readonly string[]
+  begunAt: v.string(),
+  chains: v.array(v.string()),
   /** Number of the coordinators' znodes. Absent: the backup has none. */
-  readonly znodes?: number
-}
+  znodes: v.exactOptional(count),
+})
 
 /** One znode of the coordinators. */
-export interface SavedZnode {
-  readonly path: string
-  /** Data in base64. */
-  readonly data: string
-  readonly acl: readonly Acl[]
-  readonly version: number
-  /** Number of children that it has ever had. */
-  readonly creates: number
-}
+export type SavedZnode = Parsed<typeof savedZnodesSchema>[number]
+export const savedZnodesSchema = v.array(
+  v.object({
+    path: v.string(),
+    /** Data in base64. */
+    data: v.string(),
+    acl: v.array(v.object({ perms: v.number(), id: v.object({ scheme: v.string(), id: v.string() }) })),
+    version: v.number(),
+    /** Number of children that it has ever had. */
+    creates: v.number(),
+  }),
+)
 
 /** The point in its history at which a chain was copied. */
-export interface ChainHead {
-  readonly chain: string
-  readonly clusterId: string
-  readonly server: string
-  readonly epoch: number
-  readonly seq: number
+export type ChainHead = Parsed<typeof chainHeadSchema>
+export const chainHeadSchema = v.object({
+  chain: v.string(),
+  clusterId: v.string(),
+  server: v.string(),
+  epoch: count,
+  seq: count,
   /** Number of keys that clients see. The parts of hashes are further items. */
-  readonly keys: number
+  keys: count,
   /** The slots that the chain had then. Absent: an older version has copied it. */
-  readonly slots?: readonly SlotRange[]
-}
+  slots: v.exactOptional(slotRanges),
+})
 
-export interface ChainEnd {
-  readonly chain: string
-  readonly items: number
-}
+export type ChainEnd = Parsed<typeof chainEndSchema>
+export const chainEndSchema = v.object({ chain: v.string(), items: count })
 
-export interface BackupEnd {
-  readonly items: number
+export type BackupEnd = Parsed<typeof backupEndSchema>
+export const backupEndSchema = v.object({
+  items: count,
   /** SHA-256 of every byte before this block, in hexadecimal digits. */
-  readonly sha256: string
-}
+  sha256: v.string(),
+})
 
 export interface Block {
   readonly type: BlockType
@@ -152,13 +157,10 @@ export function countItems(payload: Buffer): { readonly items: number; readonly 
   return { items, keys }
 }
 
-/** Reads a block of JSON. Its checksum proves the content, so that only the form is checked. */
-export function jsonOf<Data>(block: Block): Data {
-  try {
-    return JSON.parse(block.payload.toString('utf8')) as Data
-  } catch (error) {
-    throw new BackupDamagedError(`a block "${block.type}" holds no JSON: ${(error as Error).message}`)
-  }
+/** Reads a block of JSON. @throws {BackupDamagedError} it does not fit the schema. */
+export function jsonOf<Data>(schema: Schema<Data>, block: Block): Data {
+  const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
+  return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)
 }
 
 /**

@@ -3,6 +3,7 @@ import { ownKeyCount } from '../../chain/slots/slot-owner.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
+import type { HostedReplicaStatus } from '../../protocol/status.ts'
 import type { DataServerPorts } from '../ports.ts'
 import type { ChainLog } from '../storage/chain-log.ts'
 import { type HostedReplica, ReplicaHost } from './replica-host.ts'
@@ -126,7 +127,7 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     }
   }
 
-  get statuses() {
+  get statuses(): HostedReplicaStatus[] {
     return [...this.values()].map((hosted) => ({
       ...hosted.status,
       holdsData: hosted.held !== null,

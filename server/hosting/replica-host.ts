@@ -1,6 +1,6 @@
 /** Runs the cores of replicas in a data server. */
 
-import { type ReplicaStatus, replicaStatus } from '../../chain/configuration.ts'
+import { replicaStatus } from '../../chain/configuration.ts'
 import type { DeferredEvent, Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -28,6 +28,7 @@ import {
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { ChainLog } from '../storage/chain-log.ts'

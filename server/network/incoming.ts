@@ -212,7 +212,7 @@ function batchOf(payload: Uint8Array): RequestBatch {
  * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
  */
 export function noteUnread({ chain, status: { unread } }: HostedReplica, logger: Logger): void {
-  if (unread === null) return
+  if (!unread) return
   logger.error(
     { event: 'unreadable', chain, seq: unread.seq },
     `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,

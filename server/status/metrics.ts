@@ -1,20 +1,18 @@
 /** The metrics of a data server. docs/OPERATIONS.md says for each what to do when it is bad. */
 import { membersWanted } from '../../protocol/cluster.ts'
+import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
 import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
 import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
 import type { ListenerTimes } from '../clients/listener-times.ts'
-import type { DataServerStatus } from '../data-server.ts'
-
-type ReplicaNumbers = DataServerStatus['replicas'][number]
 
 export interface ServerView extends CertificateView {
   readonly status: DataServerStatus
   readonly listeners: ReadonlyMap<string, ListenerTimes>
   readonly syncTimes: LatencyHistogram
   /** Number of configurations of a chain that this process has adopted. */
-  readonly configurationsOf: (chain: ReplicaNumbers['chain']) => number
+  readonly configurationsOf: (chain: HostedReplicaStatus['chain']) => number
   /** The reason why `/readyz` refuses; null: it does not. */
   readonly unready: string | null
 }
@@ -83,15 +81,15 @@ const SERVER: readonly Family<ServerView>[] = [
   ),
 ]
 
-type OfReplica = (replica: ReplicaNumbers) => number | boolean | null
+type OfReplica = (replica: HostedReplicaStatus) => number | boolean | undefined
 
-/** A number of each replica; null leaves it out. */
+/** A number of each replica; a replica that does not report it has no row. */
 const each =
   (value: OfReplica) =>
   ({ status }: ServerView): Row[] =>
     status.replicas.flatMap((replica): Row[] => {
       const number = value(replica)
-      return number === null ? [] : [[{ chain: replica.chain }, Number(number)]]
+      return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
     })
 
 const gaugeOfEach = (name: string, help: string, value: OfReplica) => gauge(name, help, each(value))
@@ -101,11 +99,11 @@ const counterOfEach = (name: string, help: string, value: OfReplica) => counter(
 const gaugeOfLinks = (
   name: string,
   help: string,
-  value: (successor: NonNullable<ReplicaNumbers['successor']>) => number,
+  value: (successor: NonNullable<HostedReplicaStatus['successor']>) => number,
 ) =>
   gauge(name, help, ({ status }: ServerView) =>
     status.replicas.flatMap(({ chain, successor }): Row[] =>
-      successor === null ? [] : [[{ chain, successor: successor.server }, value(successor)]],
+      successor ? [[{ chain, successor: successor.server }, value(successor)]] : [],
     ),
   )
 
@@ -137,7 +135,7 @@ const REPLICAS: readonly Family<ServerView>[] = [
   counterOfEach('catenary_local_reads_total', 'Strong reads answered alone', (of) => of.counters.localReads),
   counterOfEach(
     'catenary_version_queries_total',
-    'Questions to the tail',
+    'Version queries sent to the tail',
     (of) => of.counters.versionQueries,
   ),
   counterOfEach(
@@ -159,7 +157,7 @@ const REPLICAS: readonly Family<ServerView>[] = [
   counterOfEach(
     'catenary_delegation_wait_seconds_total',
     'Time in which writes waited for clients that answer reads by themselves',
-    (of) => of.delegationWaitMs / 1000,
+    (of) => of.delegationWaitMs && of.delegationWaitMs / 1000,
   ),
   gaugeOfEach('catenary_reads_waiting', 'Reads that wait for the tail or a barrier', (of) => of.waitingReads),
   gaugeOfEach(
@@ -175,9 +173,9 @@ const REPLICAS: readonly Family<ServerView>[] = [
   gaugeOfEach(
     'catenary_unreadable_entry',
     'The entry of a neighbour or of its own log that it cannot read; 0 for another message; absent if there is none',
-    (of) => of.unread?.seq ?? null,
+    (of) => of.unread?.seq,
   ),
-  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => of.suspects !== null),
+  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => Boolean(of.suspects)),
   gaugeOfLinks(
     'catenary_link_lag_entries',
     'Entries that the successor is not known to have',

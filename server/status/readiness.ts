@@ -1,6 +1,6 @@
 import { membersWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { DataServerStatus } from '../data-server.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 
 /**
  * Whether a data server serves everything that it should. `/readyz` shows it, and a rolling restart waits for
@@ -16,7 +16,7 @@ export function unreadyReason(status: DataServerStatus): string | null {
   if (!status.admitted) return 'this server is not registered at the coordinators yet'
   const wanted = (chain: ChainId) => (status.cluster === null ? 0 : membersWanted(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unread } of status.replicas) {
-    if (unread !== null) return `${chain}: ${unread.text}`
+    if (unread) return `${chain}: ${unread.text}`
     if (role === 'joining') return `${chain}: joining, it is being copied`
     if (members.some((member) => member.server === status.server)) {
       if (leaving) return `${chain}: leaving`

@@ -1,6 +1,6 @@
 import type { ServerReport } from '../../coordinator/manager/recovery.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
-import type { DataServerStatus } from '../data-server.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 
 /** Returns what counts of a server's status when the coordinators have lost the tree. */
 export const serverReportOf = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({

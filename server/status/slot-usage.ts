@@ -1,20 +1,23 @@
 /** Counts the keys, bytes and requests of each slot, and only when an operator asks. */
+
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
 import { slotOfStored } from '../../chain/slots/slot-records.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import { asChainId, type Key } from '../../protocol/ids.ts'
+import { count } from '../../protocol/json.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import type { Route } from '../../runtime/http/listener.ts'
 import type { DataServer } from '../data-server.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 
-/** Each list has one number for each slot. */
-export interface SlotSizes {
-  readonly keys: number[]
-  /** Bytes of keys and values. */
-  readonly bytes: number[]
-}
+/** A list with one number for each slot. */
+export const perSlotSchema = v.array(count)
+
+export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
+/** `bytes` counts keys and values. */
+export const slotSizesSchema = v.object({ keys: perSlotSchema, bytes: perSlotSchema })
 
 /** Requests are counted for this long. */
 export const LOAD_SECONDS = 3

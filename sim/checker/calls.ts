@@ -1,32 +1,19 @@
 /**
- * The operations of each model and their answers. These descriptions are the types, and they check the
+ * The operations of each model and their answers. These schemas are the types, and they check the
  * histories that are read.
  */
-import {
-  count,
-  type Field,
-  field,
-  flag,
-  listOf,
-  nullOr,
-  object,
-  optional,
-  record,
-  text,
-  textOrNumber,
-  type ValueOf,
-  variants,
-  whole,
-} from '../fields.ts'
+import * as v from 'valibot'
+import { count, type Parsed, type Schema } from '../../protocol/json.ts'
+import { flag, text, textOrNumber, whole } from '../fields.ts'
 
 // One register.
 
-export const registerInput = variants('f', {
-  read: {},
-  write: { value: textOrNumber },
-  cas: { expect: textOrNumber, value: textOrNumber },
-})
-export type RegisterInput = ValueOf<typeof registerInput>
+export const registerInput = v.variant('f', [
+  v.object({ f: v.literal('read') }),
+  v.object({ f: v.literal('write'), value: textOrNumber }),
+  v.object({ f: v.literal('cas'), expect: textOrNumber, value: textOrNumber }),
+])
+export type RegisterInput = Parsed<typeof registerInput>
 
 export interface RegisterOutput {
   /** The answer to a read. */
@@ -35,10 +22,10 @@ export interface RegisterOutput {
   readonly matched?: boolean
 }
 
-export const REGISTER_ANSWERS: Readonly<Record<RegisterInput['f'], Field<RegisterOutput>>> = {
-  read: object({ value: nullOr(textOrNumber) }),
-  write: object({}),
-  cas: object({ matched: flag }),
+export const REGISTER_ANSWERS: Readonly<Record<RegisterInput['f'], Schema<RegisterOutput>>> = {
+  read: v.object({ value: v.nullable(textOrNumber) }),
+  write: v.object({}),
+  cas: v.object({ matched: flag }),
 }
 
 // A store with keys.
@@ -47,34 +34,36 @@ export const REGISTER_ANSWERS: Readonly<Record<RegisterInput['f'], Field<Registe
  * A value with the seq of the entry that wrote it. In a history without versions, `version` is absent
  * everywhere.
  */
-const versioned = object({ value: text, version: optional(count) })
-export type KvVersioned = ValueOf<typeof versioned>
-const found = nullOr(versioned)
+const versioned = v.object({ value: text, version: v.exactOptional(count) })
+export type KvVersioned = Parsed<typeof versioned>
+const found = v.nullable(versioned)
 
 /** Condition of a write. `value: null`: the key must be absent. */
 export type KvExpect = { readonly version: number } | { readonly value: string | null }
-const byVersion = object({ version: count })
-const byValue = object({ value: nullOr(text) })
-const expect: Field<KvExpect> = (value, where) =>
-  ('version' in record(value, where) ? byVersion : byValue)(value, where)
+const byVersion = v.object({ version: count })
+const byValue = v.object({ value: v.nullable(text) })
+const expect: Schema<KvExpect> = v.lazy((data) =>
+  v.is(v.object({ version: v.unknown() }), data) ? byVersion : byValue,
+)
 
-export const kvInput = variants('f', {
-  get: { key: text },
-  put: { key: text, value: text },
-  append: { key: text, value: text },
-  delete: { key: text },
-  increment: { key: text, by: whole },
-  cas: { key: text, expect, value: text },
+export const kvInput = v.variant('f', [
+  v.object({ f: v.literal('get'), key: text }),
+  v.object({ f: v.literal('put'), key: text, value: text }),
+  v.object({ f: v.literal('append'), key: text, value: text }),
+  v.object({ f: v.literal('delete'), key: text }),
+  v.object({ f: v.literal('increment'), key: text, by: whole }),
+  v.object({ f: v.literal('cas'), key: text, expect, value: text }),
   // An atomic snapshot of several keys of one chain.
-  'multi-get': { keys: listOf(text) },
+  v.object({ f: v.literal('multi-get'), keys: v.array(text) }),
   // `value: null` deletes. All reads come before the writes.
-  txn: {
-    compares: listOf(object({ key: text, expect })),
-    reads: listOf(text),
-    writes: listOf(object({ key: text, value: nullOr(text) })),
-  },
-})
-export type KvInput = ValueOf<typeof kvInput>
+  v.object({
+    f: v.literal('txn'),
+    compares: v.array(v.object({ key: text, expect })),
+    reads: v.array(text),
+    writes: v.array(v.object({ key: text, value: v.nullable(text) })),
+  }),
+])
+export type KvInput = Parsed<typeof kvInput>
 
 /** An answer. Each operation has fields of its own, and each write may tell its version. */
 export interface KvOutput {
@@ -94,35 +83,32 @@ export interface KvOutput {
   readonly reads?: readonly (KvVersioned | null)[]
 }
 
-const written = object({ version: optional(count) })
-export const KV_ANSWERS: Readonly<Record<KvInput['f'], Field<KvOutput>>> = {
-  get: object({ found }),
+const written = v.object({ version: v.exactOptional(count) })
+export const KV_ANSWERS: Readonly<Record<KvInput['f'], Schema<KvOutput>>> = {
+  get: v.object({ found }),
   put: written,
   append: written,
   delete: written,
-  increment: object({ version: optional(count), number: optional(whole) }),
-  cas: object({ matched: flag, version: optional(count), current: optional(found) }),
-  'multi-get': object({ values: listOf(found) }),
-  txn: object({ applied: flag, version: optional(count), reads: listOf(found) }),
+  increment: v.object({ version: v.exactOptional(count), number: v.exactOptional(whole) }),
+  cas: v.object({ matched: flag, version: v.exactOptional(count), current: v.exactOptional(found) }),
+  'multi-get': v.object({ values: v.array(found) }),
+  txn: v.object({ applied: flag, version: v.exactOptional(count), reads: v.array(found) }),
 }
 
 // A tree of znodes. Versions are their dataVersions.
 
-const path = field<string>(
-  'a path: it begins with /',
-  (value) => typeof value === 'string' && value[0] === '/',
-)
+const path = v.message(v.pipe(text, v.startsWith('/')), 'a path: it begins with /')
 
-export const znodeInput = variants('f', {
-  create: { path, data: text, sequential: optional(flag) },
+export const znodeInput = v.variant('f', [
+  v.object({ f: v.literal('create'), path, data: text, sequential: v.exactOptional(flag) }),
   // `version: -1`: any.
-  set: { path, data: text, version: whole },
-  remove: { path, version: whole },
-  read: { path },
-  children: { path },
-  sync: {},
-})
-export type ZnodeInput = ValueOf<typeof znodeInput>
+  v.object({ f: v.literal('set'), path, data: text, version: whole }),
+  v.object({ f: v.literal('remove'), path, version: whole }),
+  v.object({ f: v.literal('read'), path }),
+  v.object({ f: v.literal('children'), path }),
+  v.object({ f: v.literal('sync') }),
+])
+export type ZnodeInput = Parsed<typeof znodeInput>
 
 export interface ZnodeOutput {
   /** The zxid that the reply named. */
@@ -137,21 +123,20 @@ export interface ZnodeOutput {
   readonly children?: readonly string[]
 }
 
-const reply = object({ zxid: count, error: nullOr(text) })
-/** An answer has the fields of its operation where that succeeded. */
-const answer =
-  (fields: Field<object>): Field<ZnodeOutput> =>
-  (value, where) => {
-    const told = reply(value, where)
-    if (told.error === null) fields(value, where)
-    return told
-  }
+const reply = v.object({ zxid: count, error: v.nullable(text) })
+const succeeded = v.object({ error: v.null() })
 
-export const ZNODE_ANSWERS: Readonly<Record<ZnodeInput['f'], Field<ZnodeOutput>>> = {
-  create: answer(object({ path })),
-  set: answer(object({ version: optional(count) })),
-  remove: answer(object({})),
-  read: answer(object({ data: text, version: optional(count) })),
-  children: answer(object({ children: listOf(text) })),
-  sync: answer(object({})),
+/** An answer has the fields of its operation where that succeeded. */
+function answer(fields: v.ObjectEntries): Schema<ZnodeOutput> {
+  const success = v.intersect([reply, v.object(fields)])
+  return v.lazy((data) => (v.is(succeeded, data) ? success : reply))
+}
+
+export const ZNODE_ANSWERS: Readonly<Record<ZnodeInput['f'], Schema<ZnodeOutput>>> = {
+  create: answer({ path }),
+  set: answer({ version: v.exactOptional(count) }),
+  remove: answer({}),
+  read: answer({ data: text, version: v.exactOptional(count) }),
+  children: answer({ children: v.array(text) }),
+  sync: answer({}),
 }

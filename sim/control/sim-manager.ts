@@ -2,8 +2,8 @@ import {
   type Manager,
   ManagerLoop,
   type ManagerOptions,
-  type ManagerStatus,
 } from '../../coordinator/manager-process/manager-loop.ts'
+import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
 import { simControlPorts } from './control-ports.ts'
 import { SimIncarnation, type SimSite } from './session-platform.ts'

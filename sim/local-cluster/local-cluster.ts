@@ -3,11 +3,13 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ReplicaStatus } from '../../chain/configuration.ts'
 import { chainIds } from '../../coordinator/manager/placement.ts'
+import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { addressText, hostText } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Durability, Replication } from '../../protocol/cluster.ts'
+import { parseJson, type Schema } from '../../protocol/json.ts'
+import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../../protocol/status.ts'
 import { NODE_ARGS } from '../../runtime/node-args.ts'
 import { memberAuthorization } from '../../runtime/security/basic-authorization.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
@@ -62,29 +64,6 @@ export interface LocalClusterOptions {
   readonly secret?: string
   /** Default: all of them on 127.0.0.1. */
   readonly site?: (name: string) => LocalSite
-}
-
-export interface ServerStatus {
-  readonly server: string
-  readonly clusterId: string
-  readonly otherCluster: string | null
-  readonly incarnation: number
-  readonly leaseMs: number
-  readonly storage: string
-  readonly residentBytes: number
-  /** Counts what it has sent to other servers, and synced, since it started. */
-  readonly traffic: { readonly messages: number; readonly bytes: number; readonly syncs: number }
-  readonly replicas: readonly ReplicaStatus[]
-  readonly configurations: readonly ChainConfig[]
-}
-
-export interface CoordinatorStatus {
-  readonly member: string
-  readonly role: string
-  readonly term: number
-  readonly leader: string | null
-  readonly manager: { readonly leads: boolean } | null
-  readonly [more: string]: unknown
 }
 
 interface Ports {
@@ -170,7 +149,7 @@ export class LocalCluster {
     return this.#ports.get(name)?.peer ?? 0
   }
 
-  async #status<Status>(name: string): Promise<Status | null> {
+  async #status<Status>(name: string, schema: Schema<Status>): Promise<Status | null> {
     try {
       const response = await fetch(
         `http://${addressText({ host: this.host(name), port: this.httpPort(name) })}/status`,
@@ -179,18 +158,18 @@ export class LocalCluster {
           signal: AbortSignal.timeout(2000),
         },
       )
-      return (await response.json()) as Status
+      return parseJson(schema, await response.text())
     } catch {
       return null
     }
   }
 
-  serverStatus(name: string): Promise<ServerStatus | null> {
-    return this.#status<ServerStatus>(name)
+  serverStatus(name: string): Promise<DataServerStatus | null> {
+    return this.#status(name, dataServerStatusSchema)
   }
 
   coordinatorStatus(name: string): Promise<CoordinatorStatus | null> {
-    return this.#status<CoordinatorStatus>(name)
+    return this.#status(name, coordinatorStatusSchema)
   }
 
   /** Returns the name of the Raft leader; null while there is none. */
@@ -210,7 +189,7 @@ export class LocalCluster {
     return null
   }
 
-  #serverStatuses(): Promise<(ServerStatus | null)[]> {
+  #serverStatuses(): Promise<(DataServerStatus | null)[]> {
     return Promise.all(
       this.servers.filter(({ isAwake }) => isAwake).map(({ name }) => this.serverStatus(name)),
     )
@@ -289,7 +268,7 @@ export class LocalCluster {
   }
 }
 
-function newestConfigurations(statuses: readonly (ServerStatus | null)[]): Map<string, ChainConfig> {
+function newestConfigurations(statuses: readonly (DataServerStatus | null)[]): Map<string, ChainConfig> {
   const all = statuses.flatMap((status) => status?.configurations ?? [])
   return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
 }

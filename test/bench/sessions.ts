@@ -84,7 +84,8 @@ async function main(directory: string): Promise<void> {
     while (performance.now() < endMs) {
       await sleep(Math.min(REPORT_MS, Math.max(0, endMs - performance.now())))
       const statuses = await Promise.all(members.map(({ name }) => cluster.coordinatorStatus(name)))
-      const counts = (what: string) => statuses.map((status) => Number(status?.[what] ?? 0))
+      const counts = (what: 'sessions' | 'watches' | 'connections') =>
+        statuses.map((status) => Number(status?.[what] ?? 0))
       const alive = sessions.filter(({ isOpen }) => isOpen).length
       worst = Math.max(worst, count - alive, count + 1 - Math.min(...counts('sessions')))
       const watched = counts('watches').reduce((sum, watches) => sum + watches, 0)

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import type { ReplicaStatus } from '../../chain/configuration.ts'
 import { alarmsOf, chainLine, chainsOf, replicaTable, statusJson } from '../../cli/cluster-status.ts'
 import type { ClusterTree } from '../../cli/cluster-tree.ts'
 import { notYetMember } from '../../cli/commands/chain/add.ts'
@@ -18,6 +17,7 @@ import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
+import { type ReplicaFields, replicaFields, statusOfServer } from '../support/statuses.ts'
 
 const member = (server: string, more: Partial<Member> = {}): Member => ({
   server: asServerId(server),
@@ -28,33 +28,31 @@ const member = (server: string, more: Partial<Member> = {}): Member => ({
 })
 
 describe('status', () => {
-  const replica = (more: Partial<ReplicaStatus>): Partial<ReplicaStatus> => ({
-    chain: asChainId('c0'),
-    role: 'middle',
-    epoch: asEpoch(4),
-    members: [member('n2'), member('n1', { serving: false }), member('n3', { leaving: true })],
-    joining: { server: asServerId('n4'), incarnation: asIncarnation(1) },
-    serving: true,
-    leaving: false,
-    last: 10 as ReplicaStatus['last'],
-    commit: 10 as ReplicaStatus['commit'],
-    dirty: 0,
-    keys: 7,
-    leaseMs: 1500,
-    receivingSnapshot: false,
-    suspects: null,
-    ...more,
-  })
-  const answer = (server: string, ...replicas: Partial<ReplicaStatus>[]): ServerStatus => ({
+  const replica = (more: ReplicaFields) =>
+    replicaFields({
+      chain: asChainId('c0'),
+      role: 'middle',
+      epoch: asEpoch(4),
+      members: [member('n2'), member('n1', { serving: false }), member('n3', { leaving: true })],
+      joining: { server: asServerId('n4'), incarnation: asIncarnation(1) },
+      serving: true,
+      leaving: false,
+      last: 10,
+      commit: 10,
+      dirty: 0,
+      keys: 7,
+      leaseMs: 1500,
+      receivingSnapshot: false,
+      suspects: null,
+      ...more,
+    })
+  const answer = (server: string, ...replicas: ReplicaFields[]): ServerStatus => ({
     server,
-    status: { server, storage: 'ok', replicas },
+    status: statusOfServer(server, { replicas }),
     error: null,
   })
   const servers: ServerStatus[] = [
-    answer(
-      'n1',
-      replica({ role: 'member, not serving yet', serving: false, last: 6 as ReplicaStatus['last'] }),
-    ),
+    answer('n1', replica({ role: 'member, not serving yet', serving: false, last: 6 })),
     answer('n2', replica({ role: 'head', suspects: asServerId('n3') })),
     { server: 'n3', status: null, error: new Error('no reply') },
     answer('n4', replica({ role: 'joining', epoch: asEpoch(3), receivingSnapshot: true })),
@@ -70,7 +68,7 @@ describe('status', () => {
   test('how far a chain is from the members that it should have', () => {
     const knows = (replicationFactor: number, revision: number): ServerStatus => {
       const cluster = { ...CLUSTER, replicationFactor, revision }
-      return { server: 'n6', status: { server: 'n6', replicas: [replica({})], cluster }, error: null }
+      return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
     }
     const line = (...those: ServerStatus[]) => chainsOf(those).map(chainLine)[0]
     expect(line(knows(3, 1), knows(5, 2))).toMatch(/<- n4 joining; 1 of 5 members serve$/)
@@ -94,10 +92,9 @@ describe('status', () => {
   })
 
   test('without the coordinators it says what waits for them', () => {
-    const well = { storage: 'ok', otherCluster: null, admitted: true, replicas: [replica({ unread: null })] }
     const running = (leaseMs: number): ServerStatus => ({
       server: 'n2',
-      status: { ...well, server: 'n2', leaseMs },
+      status: statusOfServer('n2', { leaseMs, replicas: [replica({})] }),
       error: null,
     })
     const alarms = (...those: ServerStatus[]) => alarmsOf(chainsOf(those), those)
@@ -111,15 +108,7 @@ describe('status', () => {
   test('a full disk and several versions are alarms', () => {
     const running = (server: string, version: string, isFull: boolean): ServerStatus => ({
       server,
-      status: {
-        server,
-        version,
-        isFull,
-        storage: 'ok',
-        otherCluster: null,
-        admitted: true,
-        replicas: [],
-      },
+      status: statusOfServer(server, { version, isFull }),
       error: null,
     })
     expect(alarmsOf([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([

@@ -5,25 +5,16 @@ import { type Findings, problemsOf, type SeenCoordinator } from '../../cli/healt
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
-
-const MEMBERS = ['n1', 'n2', 'n3'].map((server) => ({ server, serving: true, leaving: false }))
+import { replicaFields, servingMembers, statusOfServer } from '../support/statuses.ts'
 
 function answer(server: string, more: object = {}, replica: object = {}): ServerStatus {
-  const own = { chain: 'c0', role: 'middle', epoch: 4, members: MEMBERS, joining: null, serving: true }
-  const status = {
-    server,
-    version: '1.0.0',
-    storage: 'ok',
-    admitted: true,
-    otherCluster: null,
-    leaseMs: 900,
-    disk: { freeBytes: 2 ** 33 },
+  const status = statusOfServer(server, {
+    disk: { freeBytes: 2 ** 33, reserveBytes: 1 },
     residentBytes: 2 ** 27,
     cluster: CLUSTER,
-    isFull: false,
-    replicas: [{ ...own, last: 9, leaving: false, unread: null, suspects: null, ...replica }],
+    replicas: [replicaFields({ epoch: 4, last: 9, ...replica })],
     ...more,
-  }
+  })
   return { server, status, error: null }
 }
 
@@ -110,7 +101,7 @@ test.each<[string, Findings, RegExp]>([
   ],
   [
     'too few members',
-    seen([answer('n1', {}, { epoch: 5, members: MEMBERS.slice(0, 2) })]),
+    seen([answer('n1', {}, { epoch: 5, members: servingMembers('n1', 'n2') })]),
     /^c0 has fewer than 3 serving/,
   ],
   [

@@ -9,6 +9,7 @@ import { DATE_MS_MAX, MILLIS_MAX } from '../../protocol/limits.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
+import { statusOfServer } from '../support/statuses.ts'
 
 const CLIENT = 'client-1'
 const clients: Client[] = []
@@ -204,8 +205,8 @@ describe('operations', () => {
     network.break(CLIENT, 'n3')
     const statuses = await client.status({ timeoutMs: 200 })
     expect(statuses.map(({ server, status }) => [server, status])).toEqual([
-      ['n1', { server: 'n1' }],
-      ['n2', { server: 'n2' }],
+      ['n1', statusOfServer('n1')],
+      ['n2', statusOfServer('n2')],
       ['n3', null],
     ])
     expect(statuses[2]?.error).toBeInstanceOf(StoreError)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ServerStatus } from '../../sim/local-cluster/local-cluster.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import {
   memberAt,
   ms,
@@ -15,7 +15,7 @@ import { DirectServer } from '../support/direct-server.ts'
 
 const SESSION_TIMEOUT_MS = 2000
 
-async function statuses({ cluster }: TestCluster): Promise<ServerStatus[]> {
+async function statuses({ cluster }: TestCluster): Promise<DataServerStatus[]> {
   const found = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
   return found.filter((status) => status !== null)
 }

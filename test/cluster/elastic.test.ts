@@ -26,7 +26,9 @@ test(
       for (const name of added)
         await until(`clients read at ${name}`, async () => {
           const replicas = (await cluster.serverStatus(name))?.replicas ?? []
-          return replicas.some(({ counters }) => counters.localReads + counters.versionQueryReads > 0)
+          return replicas.some(
+            ({ counters }) => (counters.localReads ?? 0) + (counters.versionQueryReads ?? 0) > 0,
+          )
         })
       await until('a client of Redis knows all replicas', () => redis.nodes('slave').length === 4)
 

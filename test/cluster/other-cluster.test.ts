@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ServerStatus } from '../../sim/local-cluster/local-cluster.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
 const KEYS = Array.from({ length: 50 }, (_, i) => `key-${i}`)
@@ -11,7 +11,7 @@ test(
     withCluster({ servers: 4, replication: 3 }, async ({ cluster, connect }) => {
       const members = await membersOf(cluster)
       const fresh = cluster.servers.map(({ name }) => name).find((name) => !members.includes(name)) ?? ''
-      const statuses = async (): Promise<ServerStatus[]> =>
+      const statuses = async (): Promise<DataServerStatus[]> =>
         (await Promise.all(members.map((name) => cluster.serverStatus(name)))).filter((one) => one !== null)
       const client = await connect({ servers: members.map((name) => cluster.address(name)) })
       for (const key of KEYS) await client.put(key, `value of ${key}`)

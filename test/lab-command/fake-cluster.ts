@@ -1,6 +1,8 @@
 /** Processes of a cluster as their http listeners show them, without the processes. */
+
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { replicaFields, servingMembers, statusOfCoordinator, statusOfServer } from '../support/statuses.ts'
 
 interface FakeProcess {
   readonly address: string
@@ -34,45 +36,30 @@ export async function fakeProcess(status: unknown, metrics = ''): Promise<FakePr
 export function serverStatus(server: string, options: { epoch?: number; members?: readonly string[] } = {}) {
   const { epoch = 3, members = ['n1', 'n2', 'n3'] } = options
   const role = server === members[0] ? 'head' : server === members.at(-1) ? 'tail' : 'middle'
-  return {
-    server,
-    incarnation: 1,
-    leaseMs: 1500,
-    storage: 'ok',
-    pendingRequests: 0,
-    residentBytes: 1,
-    replicas: [
-      {
-        chain: 'c0',
-        role,
-        epoch,
-        serving: true,
-        last: 9,
-        durable: 9,
-        commit: 8,
-        dirty: 1,
-        keys: 4,
-      },
-    ],
-    configurations: [
-      {
-        chain: 'c0',
-        epoch,
-        slots: [[0, 16_383]],
-        members: members.map((name) => ({ server: name, serving: true, leaving: false })),
-        joining: null,
-      },
-    ],
-  }
+  const chain = { chain: 'c0', epoch, members: servingMembers(...members) }
+  return statusOfServer(server, {
+    replicas: [replicaFields({ ...chain, role, last: 9, durable: 9, commit: 8, dirty: 1, keys: 4 })],
+    configurations: [{ ...chain, slots: [[0, 16_383]] }],
+  })
 }
 
-export const coordinatorStatus = (member: string, role = 'leader', term = 2) => ({
-  member,
-  role,
-  term,
-  leader: role === 'leader' ? member : null,
-  manager: { leads: true, lastChange: null },
-})
+const MANAGER = {
+  session: 'connected',
+  leads: true,
+  cluster: null,
+  waiting: [],
+  misplaced: [],
+  lastChange: null,
+  changes: 0,
+}
+
+export const coordinatorStatus = (member: string, role = 'leader', term = 2) =>
+  statusOfCoordinator(member, {
+    role,
+    term,
+    leader: role === 'leader' ? member : null,
+    manager: { ...MANAGER, name: member },
+  })
 
 const name = 'catenary_request_seconds'
 

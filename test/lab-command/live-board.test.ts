@@ -16,17 +16,17 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
       ...replica,
       last: 9 + grown,
       commit: 8 + grown,
-      counters: { versionQueries: 2 * grown },
+      counters: { writes: 0, versionQueries: 2 * grown },
       successor: name === 'n1' ? { server: 'n2', lag: 3, hopMs: 1.5 } : null,
     }))
-    return readStatus({ ...status, incarnation, replicas }, `${name}:1`)
+    return readStatus(JSON.stringify({ ...status, incarnation, replicas }), `${name}:1`)
   })
   const coordinator = readStatus(
-    {
+    JSON.stringify({
       ...coordinatorStatus('coordinator-1'),
       votedFor: 'coordinator-1',
       recentTerms: [{ index: 7, term: 2 }],
-    },
+    }),
     'c:1',
   )
   return {
@@ -85,7 +85,7 @@ test('a process that is silent has no role', () => {
       leaseMs: 0,
       replicas: [],
     })),
-    coordinators: seen.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' })),
+    coordinators: seen.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
   const { servers, coordinators } = liveBoard(silent, null, MOMENT)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })

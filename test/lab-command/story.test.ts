@@ -23,12 +23,12 @@ const chain = (
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
 const server = (more: object) => {
-  const answer = readStatus({ ...serverStatus('n1'), ...more }, 'a:1')
+  const answer = readStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
   if (answer?.type !== 'server') throw new Error('not a server')
   return { ...NOTHING, servers: [{ ...answer.server, rates: null }] }
 }
 const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
-  const answer = readStatus(coordinatorStatus(...args), 'a:1')
+  const answer = readStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
   return { ...NOTHING, coordinators: [answer.coordinator] }
 }
@@ -68,14 +68,12 @@ describe('the story', () => {
     expect(texts(leaving, chain(5, [member('n1')]))).toEqual(['n2 has left; c0 is now n1 at epoch 5'])
   })
 
-  test('of leases, lives and disks', () => {
+  test('of leases, incarnations and disks', () => {
     expect(texts(server({}), server({ leaseMs: 0 }))).toEqual([
       expect.stringContaining('n1 has no lease now'),
     ])
     expect(texts(server({ leaseMs: 0 }), server({}))).toEqual(['n1 has a lease'])
-    expect(texts(server({}), server({ incarnation: 2 }))).toEqual([
-      'n1 begins another incarnation, with another incarnation',
-    ])
+    expect(texts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
     expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
   })
 

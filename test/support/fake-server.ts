@@ -28,6 +28,7 @@ import {
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { evenSlotRanges } from '../../protocol/slots.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
+import { statusOfServer } from './statuses.ts'
 
 const positionOf = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
 
@@ -144,7 +145,7 @@ export class FakeCluster {
       case 'map-request':
         return { type: 'map-reply', call, map: this.map }
       case 'status-request':
-        return { type: 'status-reply', call, json: JSON.stringify({ server }) }
+        return { type: 'status-reply', call, json: JSON.stringify(statusOfServer(server)) }
       case 'read':
         return { type: 'read-reply', call, result: this.#read(message.chain, message.command) }
       case 'changes':

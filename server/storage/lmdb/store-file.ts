@@ -2,8 +2,10 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
+import * as v from 'valibot'
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
 import { checkRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import { convertFormat2 } from './format-2.ts'
@@ -44,10 +46,8 @@ function openFile(path: string) {
   const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
   try {
     const state = openBinary(root, 'state')
-    const meta = metaIn(state)
+    const meta = metaIn(state, path)
     if (meta?.format === 2) convertFormat2(root, (writes) => putMeta({ ...meta, format: FORMAT }, writes))
-    else if (meta !== null && meta.format !== FORMAT)
-      throw new FormatError(`the store in ${path}`, meta.format, `formats 2 and ${FORMAT}`)
     const sessions = openBinary(root, 'sessions')
     return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
   } catch (error) {
@@ -58,9 +58,25 @@ function openFile(path: string) {
 
 type StoredMeta = OverlayMeta & { readonly format: number }
 
-function metaIn(state: BinaryDatabase): StoredMeta | null {
+const formatSchema = v.object({ format: v.number() })
+const metaSchema: Schema<StoredMeta> = v.object({
+  applied: v.object({ epoch, seq }),
+  memberEpoch: epoch,
+  receivingSnapshot: v.boolean(),
+  keyCount: v.number(),
+  format: v.number(),
+})
+
+/** @throws {FormatError} the file has a format that this version cannot read. */
+function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
   const bytes = state.get(META_KEY)
-  return bytes === undefined ? null : (JSON.parse(Buffer.from(bytes).toString()) as StoredMeta)
+  if (bytes === undefined) return null
+  const json = Buffer.from(bytes).toString()
+  const refuse = (problem: string) => new Error(`the state of the store in ${path} is corrupt: ${problem}`)
+  const { format } = parseJsonOrThrow(formatSchema, json, refuse)
+  if (format !== 2 && format !== FORMAT)
+    throw new FormatError(`the store in ${path}`, format, `formats 2 and ${FORMAT}`)
+  return parseJsonOrThrow(metaSchema, json, refuse)
 }
 
 const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
@@ -104,7 +120,7 @@ export class StoreFile {
 
   /** Returns null where no batch has been written yet. */
   readMeta(): OverlayMeta | null {
-    return metaIn(this.#file.state)
+    return metaIn(this.#file.state, this.#path)
   }
 
   *readSessions(): Generator<SessionRecord, void> {

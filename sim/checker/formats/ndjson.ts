@@ -1,18 +1,16 @@
+import * as v from 'valibot'
+import { byName, count } from '../../../protocol/json.ts'
+import { checked, FieldError, number, text, textOrNumber } from '../../fields.ts'
 import {
-  count,
-  FieldError,
-  field,
-  nullOr,
-  number,
-  object,
-  oneOf,
-  optional,
-  recordOf,
-  text,
-  textOrNumber,
-  variants,
-} from '../../fields.ts'
-import { KV_ANSWERS, kvInput, REGISTER_ANSWERS, registerInput, ZNODE_ANSWERS, znodeInput } from '../calls.ts'
+  KV_ANSWERS,
+  kvInput,
+  REGISTER_ANSWERS,
+  type RegisterInput,
+  registerInput,
+  ZNODE_ANSWERS,
+  type ZnodeInput,
+  znodeInput,
+} from '../calls.ts'
 import type { KvInput, ModelName } from '../operations.ts'
 import { type History, HistoryError, type Line, quote } from './history.ts'
 import { Pairing } from './pairing.ts'
@@ -28,27 +26,26 @@ const CALLS = {
   znodes: { input: znodeInput, answers: ZNODE_ANSWERS },
 } as const
 
-const headerLine = object({
-  format: field<string>('catenary-history', (value) => value === 'catenary-history'),
-  version: field<1>('1, the only version that is known here', (value) => value === 1),
-  model: oneOf(MODEL_NAMES),
-  initial: optional(nullOr(text)),
-  about: optional(recordOf(textOrNumber)),
+const headerLine = v.object({
+  format: v.literal('catenary-history', 'catenary-history'),
+  version: v.literal(1, '1, the only version that is known here'),
+  model: v.picklist(MODEL_NAMES),
+  initial: v.exactOptional(v.nullable(text)),
+  about: v.exactOptional(byName(textOrNumber)),
 })
-const anything = field<unknown>('a value', (value) => value !== undefined)
 const common = { op: count, time: number }
-const event = variants('type', {
-  invoke: { ...common, process: text, input: anything },
-  ok: { ...common, output: anything },
-  fail: common,
-  info: common,
-})
+const event = v.variant('type', [
+  v.object({ type: v.literal('invoke'), ...common, process: text, input: v.unknown() }),
+  v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
+  v.object({ type: v.literal('fail'), ...common }),
+  v.object({ type: v.literal('info'), ...common }),
+])
 
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
 export function readNdjson(lines: readonly Line[]): History {
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
-  const header = readLine(first, () => headerLine(parsed(first), ''))
+  const header = readLine(first, () => checked(headerLine, parsed(first)))
   const pairing = new Pairing('op')
   let isTruncated = false
   for (const line of rest) {
@@ -81,7 +78,7 @@ function parsed(line: Line): unknown {
   }
 }
 
-/** Reads with a description. Its errors get the number of the line. */
+/** Reads with a schema. Its errors get the number of the line. */
 function readLine<Value>(line: Line, read: () => Value): Value {
   try {
     return read()
@@ -93,10 +90,10 @@ function readLine<Value>(line: Line, read: () => Value): Value {
 }
 
 function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: ModelName): void {
-  const read = event(json, '')
+  const read = checked(event, json)
   const { op, time } = read
   if (read.type === 'invoke') {
-    const input = CALLS[model].input(read.input, 'input')
+    const input = checked<RegisterInput | KvInput | ZnodeInput>(CALLS[model].input, read.input, 'input')
     if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
       throw new FieldError(
         'input.f',
@@ -107,7 +104,7 @@ function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: Model
   }
   const input = pairing.invocationOf(number, op).input as KvInput
   if (read.type !== 'ok') return pairing.answer(number, op, time, { type: read.type })
-  const output = (CALLS[model].answers as typeof KV_ANSWERS)[input.f](read.output, 'output')
+  const output = checked((CALLS[model].answers as typeof KV_ANSWERS)[input.f], read.output, 'output')
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
   // A transaction that was not applied need not tell what it has read.
   const isShort = output.applied === false && output.reads?.length === 0

@@ -4,49 +4,40 @@ import { describe, expect, test } from 'vitest'
 import { gatewayMetrics } from '../../../cli/nats-gateway/gateway-http.ts'
 import { managerMetrics } from '../../../coordinator/manager-process/metrics.ts'
 import { coordinatorMetrics } from '../../../coordinator/process/metrics.ts'
-import type { CoordinatorStatus } from '../../../coordinator/process/status.ts'
-import { asChainId, asKey } from '../../../protocol/ids.ts'
+import { asKey } from '../../../protocol/ids.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { kindOfRead, kindOfWrite, ListenerTimes } from '../../../server/clients/listener-times.ts'
-import type { DataServerStatus } from '../../../server/data-server.ts'
 import { serverMetrics } from '../../../server/status/metrics.ts'
 import { unreadyReason } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
+import {
+  type ReplicaFields,
+  replicaFields,
+  servingMembers,
+  statusOfCoordinator,
+  statusOfServer,
+} from '../../support/statuses.ts'
 
 const DOCS = join(import.meta.dirname, '..', '..', '..', 'docs')
 
-type ReplicaNumbers = DataServerStatus['replicas'][number]
-
-const replica = {
-  chain: asChainId('c0'),
+const replica = replicaFields({
   role: 'head',
-  epoch: 3,
-  members: ['n1', 'n2', 'n3'].map((server) => ({ server, serving: true })),
-  serving: true,
-  leaving: false,
-  holdsData: true,
-  unread: null,
   commit: 41,
   dirty: 2,
   successor: { server: 'n2', lag: 2, hopMs: 1.5 },
   counters: { writes: 43, localReads: 10, versionQueries: 2, versionQueryReads: 5 },
-} as unknown as ReplicaNumbers
+})
 
-const status = (of: Partial<ReplicaNumbers> = {}, more: Partial<DataServerStatus> = {}) =>
-  ({
-    server: 'n1',
-    storage: 'ok',
-    admitted: true,
-    otherCluster: null,
+const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
+  statusOfServer('n1', {
     disk: { freeBytes: 1e9, reserveBytes: 1 },
-    isFull: false,
-    leaseMs: 1500,
     pendingRequests: 7,
     cluster: CLUSTER,
     replicas: [{ ...replica, ...of }],
     ...more,
-  }) as unknown as DataServerStatus
+  })
 
 function timesOfTwoIterations(): ListenerTimes {
   const listener = new ListenerTimes()
@@ -75,18 +66,15 @@ const pageOfServer = () =>
   }))
 
 async function allPages(): Promise<string> {
-  const of = { role: 'leader', peers: [{ member: 'coordinator-2', match: 1, lag: 6 }] }
+  const peers = [{ member: 'coordinator-2', match: 1, lag: 6 }]
   const coordinator = coordinatorMetrics(() => ({
-    status: of as unknown as CoordinatorStatus,
+    status: statusOfCoordinator('coordinator-1', { peers, disk: { freeBytes: 5, reserveBytes: 6 } }),
     operationTimes: new Map(),
     syncTimes: new LatencyHistogram(),
-    unready: null,
-    disk: { freeBytes: 5, reserveBytes: 6 },
-    manager: null,
     certificateSeconds: null,
   }))
   const gateway = gatewayMetrics(() => ({ connected: true, atWork: 0, answered: 0, failed: 0 }))
-  const pages = [pageOfServer(), coordinator, managerMetrics(() => ({ manager: null })), gateway]
+  const pages = [pageOfServer(), coordinator, managerMetrics(() => ({ status: { manager: null } })), gateway]
   return (await Promise.all(pages.map((page) => page.text()))).join('\n')
 }
 
@@ -142,8 +130,7 @@ describe('/metrics', () => {
   })
 })
 
-const [n2] = replica.members.filter(({ server }) => server === 'n2')
-const OTHERS = n2 === undefined ? [] : [n2]
+const OTHERS = servingMembers('n2')
 
 test.each([
   ['a member that serves', status(), null],

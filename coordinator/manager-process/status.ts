@@ -1,0 +1,26 @@
+/** What a manager says about itself, in a process of its own or in that of a coordinator. */
+import * as v from 'valibot'
+import { clusterOptionsSchema } from '../../protocol/cluster.ts'
+import type { Parsed } from '../../protocol/json.ts'
+import { chainNoteSchema } from '../../protocol/status.ts'
+
+export type ManagerStatus = Parsed<typeof managerStatusSchema>
+export const managerStatusSchema = v.object({
+  name: v.string(),
+  session: v.picklist(['connecting', 'connected', 'disconnected', 'expired', 'closed']),
+  leads: v.boolean(),
+  cluster: v.nullable(clusterOptionsSchema),
+  /** The reasons why chains waited in the last round. */
+  waiting: v.array(chainNoteSchema),
+  /** Chains whose members share a zone although there are others. */
+  misplaced: v.array(chainNoteSchema),
+  /** The last configuration that this manager wrote. */
+  lastChange: v.nullable(v.string()),
+  changes: v.number(),
+})
+
+/** @returns null if the manager is ready, else the reason that `/readyz` gives. */
+export function unreadyReason({ session, cluster }: ManagerStatus): string | null {
+  if (session !== 'connected') return `no session with the coordinators: ${session}`
+  return cluster === null ? 'the options of the cluster are not known yet' : null
+}

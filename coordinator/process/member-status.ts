@@ -1,0 +1,111 @@
+/** Collects the status of a member, and the facts for ZooKeeper's four-letter words. */
+import { asLogIndex } from '../raft/ids.ts'
+import { type Raft, statusOf } from '../raft/state.ts'
+import type { WatchTable } from '../znodes/watches.ts'
+import type { ServerFacts } from '../zookeeper/server-view.ts'
+import type { ZookeeperListener } from '../zookeeper/service.ts'
+import type { StateMachine } from './state-machine.ts'
+import type { MemberStatus } from './status.ts'
+
+/** The parts of a member that its status is read from. */
+export interface View {
+  readonly raft: Raft
+  readonly machine: StateMachine
+  readonly watches: WatchTable
+  readonly listener: ZookeeperListener
+  readonly elections: number
+  readonly upMs: number
+  readonly serving: boolean
+  readonly failure: Error | null
+}
+
+export function statusIn(view: View): MemberStatus {
+  const { raft, machine, watches, listener, failure } = view
+  const { self, role, term, leader, commit, last, snapshot, peers } = statusOf(raft)
+  const { entries, bytes } = machine.sinceSnapshot
+  return {
+    member: self,
+    role,
+    term,
+    leader,
+    votedFor: raft.votedFor,
+    recentTerms: recentTerms(raft),
+    commit,
+    applied: machine.applied.lastIndex,
+    lastIndex: last,
+    snapshotIndex: snapshot.lastIndex,
+    sessions: machine.tree.sessions.size,
+    connections: listener.connectionCount,
+    znodes: machine.tree.nodes.size,
+    watches: watches.count,
+    ephemerals: ephemeralCount(machine),
+    dataBytes: machine.tree.dataBytes,
+    logEntries: entries,
+    logBytes: bytes,
+    elections: view.elections,
+    outstanding: listener.outstanding,
+    packetsReceived: listener.traffic.received,
+    packetsSent: listener.traffic.sent,
+    latency: latencyByOperation(listener),
+    peers: peers.map(({ member, match }) => ({ member, match, lag: last - match })),
+    failure: failure?.message ?? null,
+  }
+}
+
+const TERMS_MAX = 9
+
+function recentTerms({ log }: Raft): MemberStatus['recentTerms'] {
+  const from = Math.max(log.base.lastIndex + 1, log.last - TERMS_MAX + 1)
+  if (from > log.last) return []
+  return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
+}
+
+function latencyByOperation({ traffic }: ZookeeperListener): MemberStatus['latency'] {
+  const rows = [...traffic.byOperation].map(([op, histogram]) => [
+    op,
+    {
+      count: histogram.count,
+      meanMs: rounded(histogram.meanMs),
+      p50Ms: rounded(histogram.percentileMs(0.5)),
+      p99Ms: rounded(histogram.percentileMs(0.99)),
+      maxMs: rounded(histogram.maxMs),
+    },
+  ])
+  return Object.fromEntries(rows)
+}
+
+const rounded = (ms: number) => Math.round(ms * 1000) / 1000
+
+function ephemeralCount({ tree }: StateMachine): number {
+  let count = 0
+  for (const session of tree.sessions.values()) count += session.ephemerals.size
+  return count
+}
+
+/** The facts for the four-letter words. */
+export function factsIn({ raft, machine, elections, upMs, serving }: View): ServerFacts {
+  const { tree } = machine
+  const { peers, commit, snapshot } = statusOf(raft)
+  return {
+    serving,
+    mode: modeOf(raft),
+    zxid: tree.zxid,
+    nodeCount: tree.nodes.size,
+    ephemeralsCount: ephemeralCount(machine),
+    sessionCount: tree.sessions.size,
+    dataBytes: tree.dataBytes,
+    elections,
+    logEntries: machine.sinceSnapshot.entries,
+    snapshotZxid: snapshot.lastIndex,
+    upMs,
+    followers:
+      raft.role.type === 'leader'
+        ? { count: peers.length, synced: peers.filter(({ match }) => match >= commit).length }
+        : null,
+  }
+}
+
+function modeOf(raft: Raft): 'leader' | 'follower' | 'standalone' {
+  if (raft.voters.length === 1) return 'standalone'
+  return raft.role.type === 'leader' ? 'leader' : 'follower'
+}

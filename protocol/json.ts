@@ -1,0 +1,163 @@
+/**
+ * Reads JSON from disks, znodes and peers with a schema of the library valibot. A schema drops the fields
+ * that it does not know, so a newer version may add some.
+ *
+ * The message of a schema says what was expected, as a noun: "a whole number". `problemOf` makes a sentence
+ * of it.
+ */
+import * as v from 'valibot'
+import { asChainId, asEpoch, asIncarnation, asSeq, asServerId, isNodeId } from './ids.ts'
+import { SLOT_COUNT } from './slots.ts'
+
+/** A schema that accepts any input, and gives a value of this type. */
+export type Schema<Value> = v.GenericSchema<unknown, Value>
+
+/** The type that a schema describes, read-only at every depth. */
+export type Parsed<Of extends v.GenericSchema> = DeepReadonly<v.InferOutput<Of>>
+type DeepReadonly<Value> = Value extends string | number | boolean | null | undefined
+  ? Value
+  : { readonly [Name in keyof Value]: DeepReadonly<Value[Name]> }
+
+/** The first thing that is wrong with a value. */
+export interface Problem {
+  /** The path of the field, such as `members.0.server`. It is empty for the whole value. */
+  readonly where: string
+  readonly what: string
+}
+
+/** @returns null if the text is not JSON, or does not fit the schema. */
+export function parseJson<Value>(schema: Schema<Value>, text: string): Value | null {
+  let data: unknown
+  try {
+    data = JSON.parse(text)
+  } catch {
+    return null
+  }
+  const result = v.safeParse(schema, data, FIRST_ISSUE)
+  return result.success ? result.output : null
+}
+
+/** @throws the error that `refuse` makes of a text such as `epoch: "7" is not a number`. */
+export function parseJsonOrThrow<Value>(
+  schema: Schema<Value>,
+  text: string,
+  refuse: (problem: string) => Error,
+): Value {
+  let data: unknown
+  try {
+    data = JSON.parse(text)
+  } catch {
+    throw refuse('it is not JSON')
+  }
+  return parseOrThrow(schema, data, ({ where, what }) => refuse(where === '' ? what : `${where}: ${what}`))
+}
+
+/** @throws the error that `refuse` makes, if the data does not fit the schema. */
+export function parseOrThrow<Value>(
+  schema: Schema<Value>,
+  data: unknown,
+  refuse: (problem: Problem) => Error,
+): Value {
+  const result = v.safeParse(schema, data, FIRST_ISSUE)
+  if (result.success) return result.output
+  throw refuse(problemOf(result.issues[0]))
+}
+
+const FIRST_ISSUE = { abortEarly: true, message: expectationOf }
+const SHOWN_MAX = 60
+const EXPECTATIONS: Readonly<Record<string, string>> = {
+  string: 'a string',
+  number: 'a number',
+  boolean: 'true or false',
+  array: 'a list',
+  object: 'an object',
+}
+
+/** Says what a schema without a message of its own has expected. */
+function expectationOf({ type, expected }: v.GenericIssue): string {
+  if (expected === 'Object') return 'an object'
+  if (type === 'picklist' || type === 'variant')
+    return `one of ${expected?.replace(/["()]/g, '').replaceAll(' | ', ', ')}`
+  return EXPECTATIONS[type] ?? expected ?? 'allowed here'
+}
+
+function problemOf(issue: v.GenericIssue): Problem {
+  const where = v.getDotPath(issue) ?? ''
+  return { where, what: issue.input === undefined ? 'is missing' : `${shown(issue)} is not ${issue.message}` }
+}
+
+function shown({ input, received }: v.GenericIssue): string {
+  try {
+    const text = JSON.stringify(input)
+    return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX - 3)}...` : text
+  } catch {
+    return received // the value is nested too deeply to be printed
+  }
+}
+
+// Values that many formats have.
+
+export const count = v.message(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 'a whole number from 0 on')
+export const positiveCount = v.pipe(count, v.minValue(1, 'a whole number from 1 on'))
+export const port = v.pipe(count, v.maxValue(0xffff, 'a port'))
+export const epoch = v.pipe(count, v.transform(asEpoch))
+export const seq = v.pipe(count, v.transform(asSeq))
+export const incarnation = v.pipe(count, v.transform(asIncarnation))
+
+/** Only plain names pass, because they become names of directories and peers. */
+const plainName = v.pipe(v.string(), v.check(isNodeId, 'a name of letters, digits, - and _'))
+export const serverId = v.pipe(plainName, v.transform(asServerId))
+export const chainId = v.pipe(plainName, v.transform(asChainId))
+
+const slot = v.pipe(count, v.ltValue(SLOT_COUNT, 'a slot'))
+export const slotRanges = v.array(
+  v.pipe(
+    v.strictTuple([slot, slot], 'a range of slots'),
+    v.check(([first, last]) => first <= last, 'a range of slots'),
+  ),
+)
+
+/** valibot's `object` also accepts a list; this schema does not. */
+export const anyObject = v.custom<object>(
+  (data) => typeof data === 'object' && data !== null && !Array.isArray(data),
+  'an object',
+)
+
+/**
+ * An object whose keys are names. valibot's `record` would drop the key `constructor`, and that is a legal
+ * name for a server.
+ */
+export const byName = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
+  v.pipe(
+    anyObject,
+    v.transform((data) => new Map(Object.entries(data))),
+    v.map(v.string(), schema),
+    v.transform((entries) => Object.fromEntries(entries)),
+  )
+
+// Lenient reading. An operator may have edited a znode by hand, and one bad detail must not hide the rest.
+
+/** An optional field of a `lenientObject`. A value that does not fit the schema counts as absent. */
+export const ifValid = <Value>(schema: Schema<Value>) =>
+  v.exactOptional(v.fallback(schema, () => undefined as Value))
+
+/** An object that may have `ifValid` fields. */
+export const lenientObject = <Entries extends v.ObjectEntries>(
+  entries: Entries,
+): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> =>
+  v.pipe(v.object(entries), v.transform(withoutUndefined))
+
+/** Like `byName`, but it leaves out the values that do not fit the schema. */
+export const validByName = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
+  v.pipe(byName(ifValid(schema)), v.transform(withoutUndefined))
+
+/** A list without the items that do not fit the schema. */
+export const validItems = <Value>(schema: Schema<Value>): Schema<Value[]> =>
+  v.pipe(
+    v.array(ifValid(schema)),
+    v.filterItems((item) => item !== undefined),
+  )
+
+function withoutUndefined<Fields extends object>(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Fields
+}

@@ -1,0 +1,133 @@
+/**
+ * What a data server says about itself, at `/status` and in a `status-reply`. This is the only description of
+ * it: commands, readiness, metrics and the live view all read this type.
+ *
+ * A field that a later version adds must be optional, so that its tools can still read older servers.
+ */
+import * as v from 'valibot'
+import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts'
+import { clusterOptionsSchema, DURABILITIES } from './cluster.ts'
+import { chainId, incarnation, type Parsed, port, serverId } from './json.ts'
+
+const number = v.number()
+const flag = v.boolean()
+const text = v.string()
+const optional = v.exactOptional
+
+/** What the host of a replica reports. A protocol leaves out the groups that mean nothing to it. */
+export type ReplicaStatus = Parsed<typeof replicaStatusSchema>
+const replicaStatusSchema = v.object({
+  chain: chainId,
+  /** The protocol's own word, such as `head` or `follower`. `none`: this server is not a member. */
+  role: text,
+  /** The newest configuration that this replica knows; 0: it knows none. */
+  epoch: number,
+  members: v.array(memberSchema),
+  serving: flag,
+  keys: number,
+  /** Number of clients whose results are stored. */
+  sessions: number,
+  waitingReads: number,
+  /** Counts since the process started. */
+  counters: v.object({
+    writes: number,
+    localReads: optional(number),
+    versionQueries: optional(number),
+    versionQueryReads: optional(number),
+    barriers: optional(number),
+    barrierReads: optional(number),
+  }),
+
+  // Protocols with one ordered log.
+  last: optional(number),
+  durable: optional(number),
+  commit: optional(number),
+  /** Number of entries that wait for their commit. */
+  dirty: optional(number),
+  receivingSnapshot: optional(flag),
+
+  // Protocols with leases.
+  isLeaseValid: optional(flag),
+  leaseMs: optional(number),
+
+  // Chains and primary/backup.
+  joining: optional(v.nullable(joinerSchema)),
+  leaving: optional(flag),
+  upstreamDurable: optional(number),
+  /** `lag` is the number of entries that the successor is not known to have. */
+  successor: optional(v.nullable(v.object({ server: serverId, lag: number, hopMs: number }))),
+  predecessor: optional(v.nullable(v.object({ server: serverId, linked: flag }))),
+  /** The neighbour whose link has stalled. */
+  suspects: optional(v.nullable(serverId)),
+  /** The entry that it cannot read, and a text that names the sender and the reason. */
+  unread: optional(v.nullable(v.object({ seq: number, text }))),
+  /** Whether it also holds keys of slots that belong to other chains, because of a move. */
+  holdsForeign: optional(flag),
+  /** Number of keys that clients may answer from their caches. */
+  delegations: optional(number),
+  /** Time for which writes have waited for those clients. */
+  delegationWaitMs: optional(number),
+})
+
+/** The status of a replica, with what the server knows about its storage. */
+export type HostedReplicaStatus = Parsed<typeof hostedReplicaSchema>
+const hostedReplicaSchema = v.object({
+  ...replicaStatusSchema.entries,
+  holdsData: flag,
+  /** The last epoch in which the data on the disk belonged to a member; 0: there is no such data. */
+  heldEpoch: number,
+  /** Size of the changes that are not in the file of the store yet. */
+  storeBacklogBytes: number,
+})
+
+/** A server with less than `reserveBytes` free takes no further chain. */
+export const diskSchema = v.object({ freeBytes: number, reserveBytes: number })
+
+/** The manager's explanation of what a chain waits for. */
+export const chainNoteSchema = v.object({ chain: chainId, reason: text })
+
+export type DataServerStatus = Parsed<typeof dataServerStatusSchema>
+export const dataServerStatusSchema = v.object({
+  server: serverId,
+  incarnation,
+  /** The version of the program. A simulated server has none. */
+  version: optional(text),
+  /** Where native clients reach it. */
+  address: v.nullable(v.object({ host: text, port })),
+  httpPort: port,
+  uptimeMs: number,
+  residentBytes: number,
+
+  // The cluster, as this server knows it.
+  clusterId: text,
+  /** The cluster that the coordinators serve, if it is not the one of this server's data. */
+  otherCluster: v.nullable(text),
+  cluster: v.nullable(clusterOptionsSchema),
+  /** The newest configuration of every chain, also of those that it has no replica of. */
+  configurations: v.array(chainConfigSchema),
+  managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainNoteSchema) })),
+
+  // Its session with the coordinators.
+  /** Whether this incarnation is registered. */
+  admitted: flag,
+  /** Time for which it may still answer strong reads by itself; 0: it has no lease. */
+  leaseMs: number,
+  /** Time that was left at the last renewal of the lease; below 0 if it had expired. */
+  leaseMarginMs: number,
+  leaseExpiries: number,
+
+  // Its disk.
+  /** `ok`, or the error after which it has left every chain. */
+  storage: text,
+  durability: v.picklist(DURABILITIES),
+  /** Number of records of the log that a power cut would lose. */
+  unsyncedRecords: number,
+  disk: v.nullable(diskSchema),
+  isFull: flag,
+
+  // Its work.
+  pendingRequests: number,
+  /** What it has sent to other servers, and how often it has synced its log, since it started. */
+  traffic: optional(v.object({ messages: number, payloads: number, bytes: number, syncs: number })),
+  replicas: v.array(hostedReplicaSchema),
+})
