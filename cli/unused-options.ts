@@ -5,7 +5,7 @@
 import { UsageError } from './arguments.ts'
 
 /**
- * @param reason - goes on after the name of the option, as in "is for --only losses".
+ * @param reason - goes on after the name of the option, as in "does nothing beside --list".
  * @throws {UsageError} one of these options is on the command line.
  */
 export function refuseOptions(names: readonly string[], reason: string): void {

@@ -5,14 +5,9 @@ import { coordinators } from './systems/coordinators.ts'
 import { etcd } from './systems/etcd.ts'
 import { jetstream } from './systems/jetstream.ts'
 import { redis, redisWait } from './systems/redis.ts'
-import { bareRead, bareRelay } from './systems/yardsticks.ts'
 import { zookeeper } from './systems/zookeeper.ts'
 
 export const ALL_SYSTEMS: readonly System[] = [
-  bareRead('fields'),
-  bareRead('fixed'),
-  bareRelay('fields'),
-  bareRelay('fixed'),
   ...FLAVOUR_NAMES.map(catenarySystem),
   coordinators,
   etcd,

@@ -111,8 +111,8 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
  * Tells whether a system takes part in an experiment that is not for all: it is one of those meant, or was
  * named.
  */
-export const isIn = ({ id, kind }: SystemShape, ids: readonly string[], { systems }: PlanOptions): boolean =>
-  kind !== 'yardstick' && (ids.includes(id) || (systems?.includes(id) ?? false))
+export const isIn = ({ id }: SystemShape, ids: readonly string[], { systems }: PlanOptions): boolean =>
+  ids.includes(id) || (systems?.includes(id) ?? false)
 
 /** Plans the experiments that start a system in another way for each point, or a fresh one. */
 export function sweeps(
@@ -216,7 +216,7 @@ const FAULT_TIMES_OF: Readonly<Record<string, Partial<typeof FAULT_TIMES>>> = {
 function failureVisits(system: SystemShape, options: PlanOptions, plain: Condition): Visit[] {
   const { id, kind } = system
   // Redis by itself promotes nobody: there is nothing to come back.
-  if (kind === 'yardstick' || id.startsWith('redis')) return []
+  if (id.startsWith('redis')) return []
   const { killAtMs, restartAtMs, ...times } = { ...FAULT_TIMES, ...FAULT_TIMES_OF[id] }
   const workload = (readPercent: number, name: string) =>
     named(mix(readPercent, { valueBytes: options.valueBytes }), name)

@@ -1,11 +1,11 @@
 /**
- * The plan of a comparison, as data. Rounds visit every system in turn and then begin again, so that an hour
- * in which the machine is slow meets all of them.
+ * The plan of a comparison, as data. The measurements are interleaved: each round visits every system, so
+ * that an hour in which the machine is slow affects all of them.
  */
 import { isIn, pointsAtHome, pointsElsewhere, sweeps } from './experiments.ts'
 import type { LoadTask } from './load/task.ts'
 import { EXPERIMENTS, type Experiment, type PlanOptions } from './results.ts'
-import { byName, GROUPS } from './summary.ts'
+import { byName, GROUPS, OURS } from './summary.ts'
 import type { SystemShape } from './system.ts'
 import type { PlannedPoint, Visit } from './visit.ts'
 
@@ -15,24 +15,14 @@ export interface Plan {
 }
 
 /** The systems that `--quick` compares, where they are installed. */
-const QUICK_YARDSTICKS = ['bare-read', 'bare-relay']
 const QUICK_SYSTEMS = ['catenary-craq', 'catenary-raft', 'etcd', 'zookeeper', 'redis', 'redis-wait']
 const REPLICAS = 3
-/** Rounds of the measurements that the goals rest on: a median of five. */
-const ROUNDS_OF_GOALS = 5
-const GOAL_SYSTEMS = [
-  'bare-read',
-  'bare-relay',
-  'catenary-craq',
-  'etcd',
-  'zookeeper',
-  'jetstream',
-  'redis',
-  'redis-wait',
-]
-/** The goals speak of these systems' reads and writes in other groups of durability, and of their growth. */
-const GOAL_GROUPS = ['catenary-craq', 'bare-relay']
-const GOAL_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
+/** Rounds of the main results: a median of five. */
+const ROUNDS_OF_MAIN = 5
+/** The systems whose headline is a main result. */
+const MAIN_SYSTEMS = [OURS, 'etcd', 'zookeeper', 'jetstream', 'redis', 'redis-wait']
+/** The sweeps that are main results, for our own system. */
+const MAIN_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
 /** Rounds of the headline of all other systems. */
 const ROUNDS_OF_OTHERS = 3
 const ROUNDS_OF_SWEEPS = 1
@@ -65,20 +55,15 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
 }
 
 function fullRounds({ id }: SystemShape, experiment: Experiment): number {
-  if (experiment === 'headline') return GOAL_SYSTEMS.includes(id) ? ROUNDS_OF_GOALS : ROUNDS_OF_OTHERS
-  if (id === 'catenary-craq' && GOAL_SWEEPS.includes(experiment)) return ROUNDS_OF_GOALS
+  if (experiment === 'headline') return MAIN_SYSTEMS.includes(id) ? ROUNDS_OF_MAIN : ROUNDS_OF_OTHERS
+  if (id === OURS && MAIN_SWEEPS.includes(experiment)) return ROUNDS_OF_MAIN
   return ROUNDS_OF_SWEEPS
 }
 
-function isChosen({ id, kind, onlyIfNamed }: SystemShape, { systems, quick }: PlanOptions): boolean {
-  if (systems !== null)
-    // What the protocol costs is said in shares of a yardstick that ran in the same hour.
-    return (
-      systems.includes(id) ||
-      (QUICK_YARDSTICKS.includes(id) && systems.some((one) => one.startsWith('catenary')))
-    )
+function isChosen({ id, onlyIfNamed }: SystemShape, { systems, quick }: PlanOptions): boolean {
+  if (systems !== null) return systems.includes(id)
   if (onlyIfNamed === true) return false
-  return !quick || (kind === 'yardstick' ? QUICK_YARDSTICKS : QUICK_SYSTEMS).includes(id)
+  return !quick || QUICK_SYSTEMS.includes(id)
 }
 
 const rotated = <Item>(items: readonly Item[], by: number): Item[] =>
@@ -97,9 +82,8 @@ function visitsOf(
   const isRepresentative = isIn(system, REPRESENTATIVES, options)
   const visits: Visit[] = []
   for (const durability of groups) {
-    const isRepeated = round > ROUNDS_OF_GROUPS && options.rounds === null && !GOAL_GROUPS.includes(system.id)
-    const isInEveryGroup = system.kind === 'yardstick' || isRepresentative
-    if (durability !== home && (options.quick || isRepeated || !isInEveryGroup || !wanted.has('headline')))
+    const isRepeated = round > ROUNDS_OF_GROUPS && options.rounds === null && system.id !== OURS
+    if (durability !== home && (options.quick || isRepeated || !isRepresentative || !wanted.has('headline')))
       continue
     const points =
       durability === home
@@ -108,16 +92,13 @@ function visitsOf(
     const able = merged(points).filter((point) => isAble(system, point))
     if (able.length > 0) visits.push({ ...plain, durability, points: able })
   }
-  if (system.kind !== 'yardstick')
-    visits.push(...sweeps(system, wanted, options, { ...plain, durability: home }))
+  visits.push(...sweeps(system, wanted, options, { ...plain, durability: home }))
   return visits
 }
 
-/** A bare yardstick does one thing only, and some peers have no scans. */
-function isAble({ id, kind, lacks }: SystemShape, { workload, beside }: PlannedPoint): boolean {
-  if (lacks?.some((type) => workload.shares[type] !== undefined)) return false
-  if (kind !== 'yardstick') return true
-  return beside === null && workload.name === (id.startsWith('bare-read') ? 'reads' : 'writes')
+/** Tells whether the system has all operations of a point. Some peers have no scans. */
+function isAble({ lacks = [] }: SystemShape, { workload }: PlannedPoint): boolean {
+  return lacks.every((type) => workload.shares[type] === undefined)
 }
 
 /** Points of several experiments that are the same measurement become one. */

@@ -56,11 +56,11 @@ export interface Machine {
 
 /** A store as it was run. */
 export interface SystemRecord {
-  /** Stable name: `catenary-craq`, `etcd`, `bare-relay-sync`. */
+  /** Stable name: `catenary-craq`, `etcd`, `redis-wait`. */
   readonly id: string
   /** The name for readers: `Catenary, CRAQ`. */
   readonly title: string
-  readonly kind: 'catenary' | 'peer' | 'yardstick'
+  readonly kind: 'catenary' | 'peer'
   readonly version: string
   readonly replicas: number
   readonly durability: string

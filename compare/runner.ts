@@ -351,7 +351,7 @@ class VisitRun {
   async #snapshot(running: RunningSystem, processes: Processes): Promise<Snapshot> {
     const { tools } = this.#options
     const cpuSeconds = new Map(processes.map(({ name, pid }) => [name, tools.cpuSeconds(pid)]))
-    // The question would take much of a small share of a core.
+    // Asking for the traffic would take much of a small share of a core.
     return { cpuSeconds, traffic: this.#quotaPercent === null ? await running.traffic() : null }
   }
 

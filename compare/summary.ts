@@ -24,12 +24,12 @@ const over = (point: Point, pick: (run: Run) => number | null): Spread | null =>
   spreadOf(point.runs.map(pick).filter((value): value is number => value !== null && Number.isFinite(value)))
 
 export const rateOf = (point: Point) => over(point, ({ load }) => load.perSecond)
-export const medianUsOf = (point: Point) => over(point, ({ load }) => load.all.p50Us)
+const medianUsOf = (point: Point) => over(point, ({ load }) => load.all.p50Us)
 
 const operationsOf = ({ load }: Run) => load.perSecond * load.seconds
 
 /** CPU time of all server processes for one operation, in microseconds; null where it was not counted. */
-export const cpuUsOf = (point: Point) =>
+const cpuUsOf = (point: Point) =>
   over(point, (run) => {
     const seconds = Object.values(run.serverCpuSeconds)
     return seconds.length === 0 || operationsOf(run) === 0
@@ -40,22 +40,11 @@ export const cpuUsOf = (point: Point) =>
 /** Memory of all server processes together, in bytes. */
 export const memoryOf = (point: Point) => over(point, ({ serverMemoryBytes }) => serverMemoryBytes ?? null)
 
-/** Messages between servers for one operation. */
-export const messagesOf = (point: Point) => perOperation(point, (traffic) => traffic.messages)
-export const bytesOf = (point: Point) => perOperation(point, (traffic) => traffic.bytes)
-export const syncsOf = (point: Point) => perOperation(point, (traffic) => traffic.syncs)
-
-function perOperation(point: Point, pick: (traffic: NonNullable<Run['traffic']>) => number) {
-  return over(point, (run) =>
-    run.traffic === null || operationsOf(run) === 0 ? null : pick(run.traffic) / operationsOf(run),
-  )
-}
-
 /** The share of one core that the load generator used. Near 1, it was the bottleneck. */
 export const clientShareOf = (point: Point) =>
   over(point, ({ load }) => (load.seconds === 0 ? null : load.clientCpuSeconds / load.seconds))
 
-export function systemOf(results: Results, id: string): SystemRecord | undefined {
+function systemOf(results: Results, id: string): SystemRecord | undefined {
   return results.systems.find((system) => system.id === id)
 }
 
@@ -63,13 +52,12 @@ export const titleOf = (results: Results, { system }: Point): string =>
   systemOf(results, system)?.title ?? system
 
 /** The id of a point's system, without its group of durability. */
-export const plainIdOf = ({ system }: Point): string => system.replace(/@.*/, '')
+const plainIdOf = ({ system }: Point): string => system.replace(/@.*/, '')
 
 /** The number of operations that are always in flight; 0 in an open loop. */
-export const outstandingOf = ({ loop }: Point): number => (loop.type === 'closed' ? loop.outstanding : 0)
+const outstandingOf = ({ loop }: Point): number => (loop.type === 'closed' ? loop.outstanding : 0)
 
-export const groupOf = (results: Results, { system }: Point): Group =>
-  systemOf(results, system)?.group ?? 'durable'
+const groupOf = (results: Results, { system }: Point): Group => systemOf(results, system)?.group ?? 'durable'
 
 export function pointsOf(results: Results, experiment: Experiment): readonly Point[] {
   return results.points.filter((point) => point.experiment === experiment && point.runs.length > 0)
@@ -95,7 +83,6 @@ export function nameOf(results: Results, point: Point, when: Naming = 'where it 
     : title
 }
 
-export type Kind = SystemRecord['kind']
 /** Systems are compared with those of the same group, like for like. */
 export type Group = NonNullable<SystemRecord['group']>
 
@@ -112,7 +99,6 @@ export interface Contest {
 export interface Entry {
   readonly point: Point
   readonly name: string
-  readonly kind: Kind
   readonly level: ReadLevel
   /** Operations in a second, or the median latency in microseconds. */
   readonly value: Spread
@@ -147,8 +133,7 @@ function entriesOf(results: Results, points: readonly Point[], measure: Contest[
   const entries = points.flatMap((point): Entry[] => {
     const value = measure === 'rate' ? rateOf(point) : medianUsOf(point)
     if (value === null) return []
-    const kind = systemOf(results, point.system)?.kind ?? 'peer'
-    return [{ point, name: nameOf(results, point), kind, level: point.level, value, cpuUs: cpuUsOf(point) }]
+    return [{ point, name: nameOf(results, point), level: point.level, value, cpuUs: cpuUsOf(point) }]
   })
   const better = (a: Entry, b: Entry) =>
     measure === 'rate' ? b.value.median - a.value.median : a.value.median - b.value.median
@@ -170,28 +155,6 @@ export function advantage(contest: Contest, ours: Entry, other: Entry): number {
     : other.value.median / ours.value.median
 }
 
-export interface Rivals {
-  readonly ours: Entry
-  readonly others: readonly Entry[]
-}
-
-/**
- * Ours against those that promise the same, best first; what is read stale is no match for what is read
- * linearizably.
- */
-export function rivals(contest: Contest): Rivals | null {
-  const ours = oursIn(contest)
-  if (ours === null) return null
-  const isRead = readShare(ours.point.workload) > 0
-  const others = contest.entries.filter(
-    (entry) => entry.kind === 'peer' && (!isRead || entry.level === ours.level),
-  )
-  return { ours, others }
-}
-
-export const yardstickOf = ({ entries }: Contest): Entry | null =>
-  entries.find(({ kind }) => kind === 'yardstick') ?? null
-
 const GROUP_WORDS = { durable: 'durable', relaxed: 'relaxed sync', memory: 'memory' } as const
 
 export function contestTitle({ workload, outstanding, group, measure }: Contest): string {
@@ -201,21 +164,6 @@ export function contestTitle({ workload, outstanding, group, measure }: Contest)
       ? capital(workload)
       : `${capital(GROUP_WORDS[group])} ${workload}`
   return `${what}, ${outstanding} outstanding${measure === 'latency' ? ', median' : ''}`
-}
-
-/** Names a line of reads, and says so if writes are mixed in. */
-const lineNameOf = (results: Results, point: Point): string =>
-  `${nameOf(results, point)}${readShare(point.workload) === 1 ? '' : `, ${point.workload.name}`}`
-
-/** How the rate of each way to read grows with `x`, from the least to the most. */
-export function growths(results: Results, experiment: Experiment) {
-  const lines = byName(pointsOf(results, experiment), (point) => lineNameOf(results, point))
-  return [...lines].flatMap(([name, points]) => {
-    const sorted = points.sort((a, b) => (a.x ?? 0) - (b.x ?? 0))
-    const [first, last] = [sorted[0] as Point, sorted.at(-1) as Point]
-    const [low = 0, high = 0] = [first, last].map((point) => rateOf(point)?.median)
-    return first === last || low === 0 ? [] : [{ name, first, last, low, high }]
-  })
 }
 
 /** Rates by system and way to read, and by workload; null where nothing was measured. */

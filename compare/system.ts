@@ -50,7 +50,7 @@ export interface RunningSystem {
 export interface System {
   readonly id: string
   readonly title: string
-  readonly kind: 'catenary' | 'peer' | 'yardstick'
+  readonly kind: 'catenary' | 'peer'
   /**
    * The number of ways to read it, and the time to start and stop it on an idle machine. Only estimates use
    * them.

@@ -2,31 +2,25 @@
 
 import Table from 'cli-table3'
 import { bytesText, latencyText, microsText, rateText, timesText } from '../runtime/number-text.ts'
-import { type Goal, goals, goalsText } from './goals.ts'
 import type { Results } from './results.ts'
 import { spreadText } from './statistics.ts'
-import { advantage, type Contest, contests, contestTitle, memoryOf, oursIn, yardstickOf } from './summary.ts'
+import { advantage, type Contest, contests, contestTitle, memoryOf, oursIn } from './summary.ts'
 
-/** One table for each condition of the headline, best first; then the goals. */
+/** One table for each condition of the headline, best first. */
 export function headlineTables(results: Results): string {
   const found = contests(results)
   if (found.length === 0) return 'Nothing of the headline was measured.'
   const parts = found.map(
     (contest) => `${contestTitle(contest)}\n${textTable(contestHead(contest), contestRows(contest), 2)}`,
   )
-  return [...parts, ...goalLines(results)].join('\n\n')
+  return parts.join('\n\n')
 }
 
 /** @param left - the number of columns that hold words; the others hold numbers, on the right. */
-export function textTable(
-  head: readonly string[],
-  rows: readonly (readonly string[])[],
-  left = 1,
-  options: Table.TableConstructorOptions = {},
-): string {
+export function textTable(head: readonly string[], rows: readonly (readonly string[])[], left = 1): string {
   const colAligns = head.map((_, i): 'left' | 'right' => (i < left ? 'left' : 'right'))
   const style = { head: [], border: [] }
-  const table = new Table({ style, head: [...head], colAligns, ...options })
+  const table = new Table({ style, head: [...head], colAligns })
   table.push(...rows.map((row) => [...row]))
   return table.toString()
 }
@@ -38,22 +32,19 @@ export const contestHead = ({ measure }: Contest): string[] => [
   'server CPU / op',
   'server memory',
   'Catenary is',
-  'of bare',
 ]
 
 /** A row for each entry, best first, as the terminal and COMPARISON.md show it. */
 export function contestRows(contest: Contest): string[][] {
   const ours = oursIn(contest)
-  const bare = yardstickOf(contest)
   const text = contest.measure === 'rate' ? rateText : latencyText
   return contest.entries.map((entry) => [
     entry.name,
-    contest.workload === 'writes' || entry.kind === 'yardstick' ? '' : entry.level,
+    contest.workload === 'writes' ? '' : entry.level,
     spreadText(entry.value, text),
     entry.cpuUs === null ? '' : microsText(entry.cpuUs.median),
     bytesText(memoryOf(entry.point)?.median ?? null),
     ours === null || entry === ours ? '' : comparedText(advantage(contest, ours, entry)),
-    bare === null || entry === bare ? '' : (entry.value.median / bare.value.median).toFixed(2),
   ])
 }
 
@@ -61,28 +52,6 @@ export function contestRows(contest: Contest): string[][] {
 function comparedText(ratio: number): string {
   if (ratio > 0.97 && ratio < 1.03) return 'the same'
   return ratio > 1 ? `${timesText(ratio)} better` : `${timesText(1 / ratio)} worse`
-}
-
-export const GOAL_HEAD = ['', 'against', 'ours : other', 'ratio', 'goal', '']
-
-export const goalRows = (found: readonly Goal[], missed: string): string[][] =>
-  found.map(({ what, against, numbers, measured, goal, met }) => [
-    what,
-    against,
-    numbers,
-    measured,
-    goal,
-    met ? 'met' : missed,
-  ])
-
-function goalLines(results: Results): string[] {
-  const found = goals(results)
-  if (found.length === 0) return []
-  const table = textTable(GOAL_HEAD, goalRows(found, 'MISSED'), 2, {
-    chars: { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' },
-    colAligns: ['left', 'left', 'right', 'right', 'right', 'left'],
-  })
-  return [`${goalsText(found)}\n${table}`]
 }
 
 export const problemLines = (results: Results): string =>

@@ -30,10 +30,5 @@ export function bytesText(bytes: number | null): string {
   return `${Math.round(bytes)} B`
 }
 
-export function countText(count: number): string {
-  if (count === 0) return '0'
-  return count >= 100 ? Math.round(count).toLocaleString('en') : digits(count)
-}
-
 const digits = (value: number) =>
   value >= 100 ? String(Math.round(value)) : value >= 10 ? value.toFixed(1) : value.toFixed(2)

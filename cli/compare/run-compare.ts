@@ -1,18 +1,16 @@
 /** `catenary compare` for people: a plan, progress, a table, a report and an exit status. */
 
 import { setMaxListeners } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ALL_SYSTEMS } from '../../compare/all-systems.ts'
-import { elasticSectionIn, withElasticSection } from '../../compare/elastic/section.ts'
 import { durationText, planMs, visitMs } from '../../compare/estimate.ts'
 import { commitOf, describeMachine } from '../../compare/machine.ts'
 import { makePlan, type Plan } from '../../compare/plan.ts'
 import { ProgressBar } from '../../compare/progress.ts'
 import { comparisonFiles } from '../../compare/report/markdown.ts'
-import { renderReport } from '../../compare/report/render.ts'
-import type { Figure, PlanOptions } from '../../compare/results.ts'
+import type { Figure, PlanOptions, Results } from '../../compare/results.ts'
 import { planText, runPlan, visitKey } from '../../compare/runner.ts'
 import { ResultsStore, readResults } from '../../compare/store-results.ts'
 import { headlineTables, problemLines } from '../../compare/table.ts'
@@ -68,7 +66,7 @@ export async function resumeCompare(path: string, data: string | null): Promise<
     throw new UsageError(`--resume: ${path} does not say what was asked for; an older version wrote it`)
   if (before.ended !== null)
     throw new UsageError(
-      `--resume: ${path} is complete; \`catenary compare --report ${path}\` draws it again`,
+      `--resume: ${path} is complete; \`catenary compare --markdown ${path}\` writes its report again`,
     )
   const store = ResultsStore.resume(resolve(path), before, ownCommit())
   const plan = planOf(asked.plan)
@@ -114,8 +112,7 @@ const ownCommit = () => commitOf(fileURLToPath(new URL('../..', import.meta.url)
 function finish(store: ResultsStore, out: string, isInterrupted: boolean): number {
   store.save()
   const { results } = store
-  const report = join(out, 'report.html')
-  writeFileSync(report, renderReport(results))
+  const report = writeReport(results, out)
   if (results.points.length > 0) say(`\n${headlineTables(results)}`)
   if (results.problems.length > 0) say(`\nNot measured, and why\n${problemLines(results)}`)
   say(`\nReport:  ${report}\nNumbers: ${join(out, RESULTS)}`)
@@ -192,20 +189,16 @@ export async function listSystems(): Promise<void> {
   say(table(['--systems', 'what it is', ''], rows))
 }
 
-export function writeReportAgain(from: string, out: string): void {
-  const results = readResults(from)
-  mkdirSync(out, { recursive: true })
-  const path = join(out, 'report.html')
-  writeFileSync(path, renderReport(results))
-  say(resolve(path))
+export function writeMarkdown(from: string, out: string): void {
+  say(writeReport(readResults(from), out))
 }
 
-export function writeMarkdown(from: string, out: string): void {
-  for (const { path, text } of comparisonFiles(readResults(from))) {
+/** Writes COMPARISON.md and its pictures. @returns the path of the page. */
+function writeReport(results: Results, out: string): string {
+  for (const { path, text } of comparisonFiles(results)) {
     const file = join(out, path)
-    mkdirSync(join(file, '..'), { recursive: true })
-    const kept = existsSync(file) ? elasticSectionIn(readFileSync(file, 'utf8')) : ''
-    writeFileSync(file, withElasticSection(text, kept))
-    say(file)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, text)
   }
+  return resolve(out, 'COMPARISON.md')
 }

@@ -1,4 +1,3 @@
-import { openBare } from './bare-target.ts'
 import { openCatenary } from './catenary-target.ts'
 import { openPeer } from './peers/open-peer.ts'
 import type { Done, Target, TargetSpec } from './target.ts'
@@ -14,10 +13,10 @@ export function openTarget(spec: TargetSpec, options = { retries: false }): Prom
   if (spec.kind === 'catenary') return openCatenary(spec)
   if (spec.kind === 'clients')
     return Promise.all(spec.clients.map((client) => openTarget(client, options))).then(sideBySide)
-  return spec.kind === 'bare' ? openBare(spec) : openPeer(spec, options)
+  return openPeer(spec, options)
 }
 
-/** Each place of a closed loop has its own `done`, by which it stays with one client. */
+/** Each slot of a closed loop has its own `done`, by which it stays with one client. */
 function sideBySide(clients: readonly Target[]): Target {
   const clientOf = new Map<Done, Target | undefined>()
   return {

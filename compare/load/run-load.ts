@@ -6,7 +6,7 @@ import { Flight, type Slot } from './flight.ts'
 import { OpenSchedule } from './open-schedule.ts'
 import { Tally } from './tally.ts'
 import type { Target } from './target.ts'
-import type { LoadResult, LoadTask } from './task.ts'
+import type { Load, LoadResult } from './task.ts'
 import { Ticker } from './ticker.ts'
 
 /**
@@ -29,12 +29,12 @@ const TICK_MS_MIN = 0.1
  *
  * @throws where an operation failed and the task does not tolerate it, or nothing was answered.
  */
-export function runLoad(task: LoadTask, target: Target): Promise<LoadResult> {
+export function runLoad(task: Load, target: Target): Promise<LoadResult> {
   return new LoadRun(task, target).run()
 }
 
 class LoadRun {
-  readonly #task: LoadTask
+  readonly #task: Load
   readonly #startMs = performance.now()
   readonly #tally: Tally
   readonly #flight: Flight
@@ -46,7 +46,7 @@ class LoadRun {
   #isOver = false
   #answered = 0
 
-  constructor(task: LoadTask, target: Target) {
+  constructor(task: Load, target: Target) {
     const { loop, workload, seed } = task
     this.#task = task
     this.#tally = new Tally(this.#startMs + task.warmUpMs, task)
@@ -152,11 +152,11 @@ class LoadRun {
   }
 
   #fail(what: string): void {
-    const { target, workload, warmUpMs, measureMs } = this.#task
+    const { workload, warmUpMs, measureMs } = this.#task
     this.#isOver = true
     this.#break(
       new Error(
-        `${workload.name} on ${target.kind}: ${what} (${this.#answered} operations had succeeded, warm-up included; ${warmUpMs} ms of warm-up, ${measureMs} ms to measure)`,
+        `${workload.name}: ${what} (${this.#answered} operations had succeeded, warm-up included; ${warmUpMs} ms of warm-up, ${measureMs} ms to measure)`,
       ),
     )
   }

@@ -1,7 +1,4 @@
-/**
- * A store under load, as the load generator drives it: the same two calls for Catenary, its yardsticks and
- * its peers.
- */
+/** A store under load, as the load generator drives it: the same two calls for Catenary and its peers. */
 
 import type { ReadPolicy } from '../../client/core/events.ts'
 
@@ -45,8 +42,6 @@ export type TargetSpec =
     }
   /** Several clients with equal shares of the outstanding operations. None of them waits for another. */
   | { readonly kind: 'clients'; readonly clients: readonly TargetSpec[] }
-  /** A bare yardstick: one process, or a row of them, without any protocol. */
-  | { readonly kind: 'bare'; readonly port: number; readonly codec: 'fields' | 'fixed' }
   | PeerSpec
 
 /** A store of another project. */

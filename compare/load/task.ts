@@ -33,8 +33,11 @@ export type Loop =
   | { readonly type: 'closed'; readonly outstanding: number }
   | { readonly type: 'open'; readonly perSecond: number; readonly outstandingMax: number }
 
-export interface LoadTask {
+export interface LoadTask extends Load {
   readonly target: TargetSpec
+}
+
+export interface Load {
   readonly workload: WorkloadSpec
   readonly loop: Loop
   readonly warmUpMs: number

@@ -1,7 +1,7 @@
 /**
  * Prices of events in the papers' figures, in microseconds. Every figure names the costs that it was made
  * with; the two sets are below. The receiver of a message pays CPU time, which covers the messages that it
- * sends in turn. The sender's network card pays for bytes, one message after the other.
+ * sends one at a time. The sender's network card pays for bytes, one message after the other.
  */
 export interface Costs extends MeasuredCosts {
   /** Description for the conditions of a figure. */
@@ -17,18 +17,18 @@ export interface Costs extends MeasuredCosts {
   /** A replica handles at most this many events before it sends what they caused. 1: it batches nothing. */
   readonly eventsPerIteration: number
   /**
-   * `shared`: one question of a replica stands for all reads that wait for it, as in our protocol. `each`:
-   * every read pays for a question of its own, as in the paper's implementation. The protocol is the same;
+   * `shared`: one query of a replica stands for all reads that wait for it, as in our protocol. `each`:
+   * every read pays for a query of its own, as in the paper's implementation. The protocol is the same;
    * only the price differs.
    */
-  readonly questions: 'shared' | 'each'
+  readonly queries: 'shared' | 'each'
 }
 
 /** The costs that can be measured on a machine. */
 interface MeasuredCosts {
   /** CPU time to receive, look up and answer a read. */
   readonly readUs: number
-  /** CPU time of the head to receive a write, give it a place in the log, and answer it later. */
+  /** CPU time of the head to receive a write, give it a seq, and answer it later. */
   readonly writeUs: number
   /** CPU time for one entry from the predecessor. */
   readonly appendUs: number
@@ -70,7 +70,7 @@ export const emulabCosts: Costs = {
   bytesPerUs: 11.512,
   headerBytes: 60.2,
   eventsPerIteration: 1,
-  questions: 'shared',
+  queries: 'shared',
 }
 
 /** Assumptions of the simulations in the Chain Replication paper (2004). */
@@ -91,7 +91,7 @@ export const chainReplicationCosts: Costs = {
   bytesPerUs: 1e9,
   headerBytes: 0,
   eventsPerIteration: 1,
-  questions: 'shared',
+  queries: 'shared',
 }
 
 /** Absent numbers are guessed, and the conditions of the figure say so. */
@@ -132,7 +132,7 @@ export function measuredCosts(measured: MeasuredNumbers): Costs {
     jitter: 0.1,
     headerBytes: 80,
     eventsPerIteration: 256,
-    questions: 'shared',
+    queries: 'shared',
   }
 }
 

@@ -26,7 +26,7 @@ export function simulated(from: readonly [keyof typeof PAPERS, number], drawn: D
   return { ...drawn, source: `${PAPERS[from[0]]}, figure ${from[1]}`, how: 'simulated', series }
 }
 
-/** A line with a point for each of these places. */
+/** A line with a point for each of these values of x. */
 export const line = (xs: readonly number[], yOf: (x: number, i: number) => number): Points =>
   xs.map((x, i) => [x, yOf(x, i)])
 

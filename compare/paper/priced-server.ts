@@ -67,7 +67,7 @@ export class PricedServer {
   }
 }
 
-/** A replica whose turns, syncs and messages happen in the virtual time of its server. */
+/** A replica whose iterations, syncs and messages happen in the virtual time of its server. */
 class PricedReplica extends BareReplica<MemoryStore> {
   readonly #chain: ChainId
   readonly #server: PricedServer
@@ -75,7 +75,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
   readonly #clients = new Map<RequestId, string>()
   /** The packet that is being handled. */
   #packet: Packet | null = null
-  /** Messages that leave when the turn ends. */
+  /** Messages that leave when the iteration ends. */
   readonly #outgoing: { readonly to: string; readonly payload: Packet | Answer }[] = []
   #eventsInIteration = 0
   #isGathering = false
@@ -102,7 +102,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
     else if (!this.#isGathering) this.#nextIteration()
   }
 
-  /** Ends the turn, if it had events. The next one has the events that wait now, and no later ones. */
+  /** Ends the iteration, if it had events. The next one has the events that wait now, and no later ones. */
   #nextIteration(): void {
     this.#isGathering = this.#eventsInIteration > 0
     if (!this.#isGathering) return
@@ -142,7 +142,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
   }
 
   #weightOf({ type }: ChainMessage): number {
-    if (this.#server.world.costs.questions === 'shared') return 1
+    if (this.#server.world.costs.queries === 'shared') return 1
     if (type === 'version-query') return Math.max(1, this.replica?.question?.reads.length ?? 1)
     return type === 'version-reply' ? (this.#packet?.weight ?? 1) : 1
   }

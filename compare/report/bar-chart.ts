@@ -14,9 +14,6 @@ export interface Bar {
   readonly isOurs?: boolean
   /** Pale: promises less. */
   readonly isStale?: boolean
-  readonly isBare?: boolean
-  /** Small, behind the name. */
-  readonly remark?: string
 }
 
 export interface BarChart {
@@ -25,6 +22,7 @@ export interface BarChart {
   readonly text: (value: number) => string
 }
 
+const STALE_REMARK = 'may be stale'
 const ROW = 42
 const VALUE_WIDTH = 76
 
@@ -50,15 +48,10 @@ function drawBar(
       ? ''
       : `<path class="spread" d="M${n(min * scale)} ${y + 25}H${n(max * scale)}M${n(min * scale)} ${y + 21}v8M${n(max * scale)} ${y + 21}v8"/>`
   const remark =
-    bar.remark === undefined || bar.name.length + bar.remark.length + 2 > lettersMax
+    !bar.isStale || bar.name.length + STALE_REMARK.length + 2 > lettersMax
       ? ''
-      : `<tspan dx="8" style="font-weight:400" fill="currentColor" opacity=".62">${escapeHtml(bar.remark)}</tspan>`
-  const names = [
-    bar.look.className,
-    ...(bar.isOurs ? ['ours'] : []),
-    ...(bar.isStale ? ['stale'] : []),
-    ...(bar.isBare ? ['bare'] : []),
-  ]
+      : `<tspan dx="8" style="font-weight:400" fill="currentColor" opacity=".62">${STALE_REMARK}</tspan>`
+  const names = [bar.look.className, ...(bar.isOurs ? ['ours'] : []), ...(bar.isStale ? ['stale'] : [])]
   const title = `${bar.name}: ${text(median)}, from ${text(min)} to ${text(max)}`
   return `<g class="${names.join(' ')}"><title>${escapeHtml(title)}</title><text class="${bar.isOurs ? 'strong' : 'value'}" x="0" y="${y + 13}">${escapeHtml(clip(bar.name, lettersMax))}${remark}</text><rect class="bar" x="0" y="${y + 18}" width="${n(length)}" height="14" rx="2.5"/>${whisker}<text class="strong" x="${n(Math.max(length, max * scale) + 8)}" y="${y + 30}">${escapeHtml(text(median))}</text></g>`
 }

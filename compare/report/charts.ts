@@ -1,24 +1,13 @@
-/** Charts made from results: the same for the report and for the files of docs/. */
+/** The charts of a report, made from its results. */
 
-import { bytesText, countText, latencyText, rateText, timesText } from '../../runtime/number-text.ts'
-import { writesBeside } from '../findings.ts'
+import { bytesText, latencyText, rateText } from '../../runtime/number-text.ts'
 import type { Experiment, Figure, Point, Results } from '../results.ts'
-import type { Spread } from '../statistics.ts'
-import {
-  byName,
-  type Contest,
-  contestTitle,
-  medianUsOf,
-  nameOf,
-  OURS,
-  pointsOf,
-  rateOf,
-  titleOf,
-} from '../summary.ts'
+import { byName, type Contest, contestTitle, nameOf, OURS, pointsOf, rateOf, titleOf } from '../summary.ts'
 import { readShare } from '../workloads.ts'
 import type { BarChart } from './bar-chart.ts'
 import type { Axis, LineChart, Series } from './line-chart.ts'
 import { lookNumber, lookOf } from './palette.ts'
+import { writesBeside } from './stalls.ts'
 
 /** Numbers on an axis: short. */
 function axisRate(value: number): string {
@@ -36,40 +25,34 @@ export function contestBars(contest: Contest): BarChart {
   return {
     about: `${contestTitle(contest)}: ${contest.entries.map(({ name, value }) => `${name} ${text(value.median)}`).join(', ')}`,
     text,
-    bars: contest.entries.map(({ point, name, kind, level, value }) => ({
+    bars: contest.entries.map(({ point, name, level, value }) => ({
       name,
       look: lookOf(point.system),
       value,
       isOurs: point.system.startsWith(OURS) && level === 'linearizable',
       isStale: isRead && level === 'stale',
-      isBare: kind === 'yardstick',
-      ...(kind === 'yardstick'
-        ? { remark: 'yardstick' }
-        : isRead && level === 'stale'
-          ? { remark: 'may be stale' }
-          : {}),
     })),
   }
 }
 
 /** One series for each system and way to read, among the points given. */
-export function seriesOf(
+function seriesOf(
   results: Results,
   points: readonly Point[],
-  { x, y = rateOf }: { x: (point: Point) => number; y?: (point: Point) => Spread | null },
+  { x }: { x: (point: Point) => number },
 ): Series[] {
   const lines = byName(points, ({ system, variant }) => JSON.stringify([system, variant]))
   return [...lines.values()].map((line) => {
     const [first] = line as [Point, ...Point[]]
     const isStale = first.level === 'stale' && line.some(({ workload }) => readShare(workload) > 0)
-    const places = line.flatMap((point) => {
-      const spread = y(point)
+    const drawn = line.flatMap((point) => {
+      const spread = rateOf(point)
       return spread === null ? [] : [{ x: x(point), y: spread.median, low: spread.min, high: spread.max }]
     })
     return {
       name: nameOf(results, line.find(({ workload }) => readShare(workload) > 0) ?? first),
       look: lookOf(first.system),
-      points: places.sort((a, b) => a.x - b.x),
+      points: drawn.sort((a, b) => a.x - b.x),
       isOurs: first.system === OURS && !isStale,
       isStale,
     }
@@ -98,24 +81,22 @@ export function ratioChart(results: Results): LineChart {
 interface Sweep {
   readonly experiment: Experiment
   readonly workload: string
-  /** Latency is drawn instead of throughput where one operation is outstanding. */
-  readonly isAlone?: boolean
   readonly name: string
   readonly kind?: Axis['kind']
 }
 
 /** Throughput against `x` of one kind of workload. */
 export function sweepChart(results: Results, sweep: Sweep): LineChart {
-  const { experiment, workload, isAlone = false, name, kind = 'steps' } = sweep
+  const { experiment, workload, name, kind = 'steps' } = sweep
   const points = pointsOf(results, experiment).filter(
     ({ workload: { name }, x, loop }) =>
-      name === workload && x !== null && loop.type === 'closed' && (loop.outstanding === 1) === isAlone,
+      name === workload && x !== null && loop.type === 'closed' && loop.outstanding > 1,
   )
   return {
     about: `${workload} by ${name}`,
     x: { name, kind, text: axisRate },
-    y: isAlone ? { name: 'median latency', kind: 'linear', text: latencyAxis } : RATE,
-    series: seriesOf(results, points, { x: ({ x }) => x ?? 0, y: isAlone ? medianUsOf : rateOf }),
+    y: RATE,
+    series: seriesOf(results, points, { x: ({ x }) => x ?? 0 }),
   }
 }
 
@@ -146,42 +127,10 @@ export function sizeChart(results: Results, workload: 'reads' | 'writes'): LineC
   }
 }
 
-/** A way to read that another experiment has measured at one place is no line here. */
+/** A way to read that another experiment has measured at one value only is not drawn. */
 function withoutStrays(series: Series[]): Series[] {
   const isLine = ({ points }: Series) => points.length > 1
   return series.some(isLine) ? series.filter(isLine) : series
-}
-
-/** Cumulative distributions, one run each: the one whose median is the middle. */
-export function latencyChart(results: Results, points: readonly Point[]): LineChart {
-  const series = points.flatMap((point): Series[] => {
-    const runs = [...point.runs].sort((a, b) => a.load.all.p50Us - b.load.all.p50Us)
-    const cdf = runs[runs.length >> 1]?.load.all.cdf.filter(([us]) => us > 0) ?? []
-    if (cdf.length === 0) return []
-    return [
-      {
-        name: nameOf(results, point),
-        look: lookOf(point.system),
-        points: cdf.map(([us, share]) => ({ x: us, y: share * 100 })),
-        marks: false,
-        isOurs: point.system === OURS && point.level === 'linearizable',
-        isStale: point.level === 'stale' && readShare(point.workload) > 0,
-      },
-    ]
-  })
-  return {
-    about: 'Share of operations answered within a time',
-    x: { name: 'latency', kind: 'log', text: latencyAxis },
-    y: { name: 'answered by then', kind: 'linear', text: (value) => `${trim(value)} %` },
-    series,
-    yMax: 100,
-    names: 'below',
-  }
-}
-
-function latencyAxis(us: number): string {
-  if (us >= 1e6) return `${trim(us / 1e6)} s`
-  return us >= 1000 ? `${trim(us / 1000)} ms` : `${trim(us)} µs`
 }
 
 /** Answers in a second over the time of a failure: reads, and the writes beside them. */
@@ -229,12 +178,4 @@ export function paperChart(figure: Figure): LineChart {
       return [mine, drawn(paper, { name: `${name}, paper`, look: { ...look, mark: 'ring' }, isStale: true })]
     }),
   }
-}
-
-/** Our reads or writes as multiples of a single chain, replica or key count: for a remark. */
-export function growthText(chart: LineChart): string | undefined {
-  const points = chart.series.find(({ isOurs }) => isOurs)?.points
-  const [first, last] = [points?.[0], points?.at(-1)]
-  if (first === undefined || last === undefined || first === last || first.y === 0) return undefined
-  return `Catenary, CRAQ: ${timesText(last.y / first.y)} from ${countText(first.x).replace(/\.0+$/, '')} to ${countText(last.x).replace(/\.0+$/, '')}.`
 }

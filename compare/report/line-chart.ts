@@ -40,8 +40,7 @@ export interface LineChart {
   readonly ideal?: { readonly name: string; readonly points: readonly ChartPoint[] }
   /** Moments. */
   readonly events?: readonly { readonly x: number; readonly text: string }[]
-  readonly yMax?: number
-  /** `below`: where lines end at one place, their ends cannot carry names. */
+  /** `below`: where lines end at one point, their ends cannot carry names. */
   readonly names?: 'beside' | 'below'
 }
 
@@ -108,10 +107,7 @@ function scalesOf(chart: LineChart, drawn: readonly Series[], box: Box, isNarrow
     }),
     y: scaleOf({
       kind: chart.y.kind,
-      values: [
-        ...all.flatMap(({ y, low, high }) => [y, low ?? y, high ?? y]),
-        ...(chart.yMax === undefined ? [] : [chart.yMax]),
-      ],
+      values: [...all.flatMap(({ y, low, high }) => [y, low ?? y, high ?? y])],
       from: box.bottom,
       to: box.top,
       ticksMax: 5,
@@ -137,7 +133,7 @@ function events({ events: all = [] }: LineChart, { x }: Scales, box: Box): strin
   return within
     .map(({ x: at, text }, i) => {
       const pixel = x.at(at)
-      // Two names beside each other would meet: they take turns in height.
+      // Two names beside each other would meet: their heights alternate.
       return `<path class="event" d="M${n(pixel)} ${box.top - 30 + (i % 2) * 14}V${n(box.bottom)}"/><text class="event-text" x="${n(pixel + 4)}" y="${box.top - 22 + (i % 2) * 14}">${escapeHtml(text)}</text>`
     })
     .join('')
@@ -213,37 +209,37 @@ function endNames(drawn: readonly Series[], chart: LineChart, { x, y }: Scales, 
     return { series, pixel: y.at(end.y), end: { x: x.at(end.x), y: y.at(end.y) } }
   })
   const taken = chart.ideal?.points.at(-1)
-  const places = spread(
+  const positions = spread(
     [...wanted.map(({ pixel }) => pixel), ...(taken === undefined ? [] : [y.at(taken.y)])],
     { least: LINE, top: box.top + 4, bottom: box.bottom - 2 },
   )
   return wanted
     .map(({ series, end }, i) => {
-      const at = places[i] ?? end.y
+      const at = positions[i] ?? end.y
       const thread = `<path class="leader" d="M${n(end.x + 7)} ${n(end.y)}L${n(box.right + 4)} ${n(at)}"/>`
       return `<g class="${series.look.className}">${thread}<text class="name" x="${n(box.right + 8)}" y="${n(at + 4)}">${escapeHtml(series.name)}</text></g>`
     })
     .join('')
 }
 
-/** Places at least so far apart, each near where it wants to be. */
+/** Positions at least so far apart, each near where it wants to be. */
 export function spread(
   wanted: readonly number[],
   { least, top, bottom }: { least: number; top: number; bottom: number },
 ): number[] {
   const order = wanted.map((_, i) => i).sort((a, b) => (wanted[a] ?? 0) - (wanted[b] ?? 0))
-  const places = [...wanted]
+  const positions = [...wanted]
   let from = top
   for (const i of order) {
-    places[i] = Math.max(wanted[i] ?? 0, from)
-    from = (places[i] ?? 0) + least
+    positions[i] = Math.max(wanted[i] ?? 0, from)
+    from = (positions[i] ?? 0) + least
   }
   let to = bottom
   for (const i of order.reverse()) {
-    places[i] = Math.min(places[i] ?? 0, to)
-    to = (places[i] ?? 0) - least
+    positions[i] = Math.min(positions[i] ?? 0, to)
+    to = (positions[i] ?? 0) - least
   }
-  return places
+  return positions
 }
 
 function legend(

@@ -1,11 +1,23 @@
-/** A comparison as docs/COMPARISON.md and its pictures, which follow the reader's light or dark. */
+/** A comparison as COMPARISON.md: tables and pictures. What the numbers mean is for people to write. */
 
 import { latencyText, rateText } from '../../runtime/number-text.ts'
-import { failurePoints, findings } from '../findings.ts'
-import { goals, goalsText } from '../goals.ts'
-import type { Results } from '../results.ts'
-import { type Contest, contests, contestTitle, nameOf, OURS, pointsOf, rateMatrix } from '../summary.ts'
-import { contestHead, contestRows, GOAL_HEAD, goalRows } from '../table.ts'
+import { escapeHtml } from '../../sim/checker/explain/text.ts'
+import type { Point, Results } from '../results.ts'
+import { medianOf } from '../statistics.ts'
+import {
+  type Contest,
+  capital,
+  clientShareOf,
+  contests,
+  contestTitle,
+  nameOf,
+  OURS,
+  pointsOf,
+  rateMatrix,
+  rateOf,
+  titleOf,
+} from '../summary.ts'
+import { contestHead, contestRows } from '../table.ts'
 import { WARM_UP_RULE } from '../warm-up.ts'
 import { barChart } from './bar-chart.ts'
 import {
@@ -18,7 +30,8 @@ import {
   sweepChart,
 } from './charts.ts'
 import { type LineChart, lineChart } from './line-chart.ts'
-import { drawingStyle } from './palette.ts'
+import { failurePoints, STALL_HEAD, STALL_LEAD, stallRows } from './stalls.ts'
+import { STYLE } from './style.ts'
 import { FIRST_MINUTE_HEAD, FIRST_MINUTE_LEAD, firstMinuteRows, WARM_UP_HEAD, warmUpRows } from './warmth.ts'
 
 interface ComparisonFile {
@@ -31,6 +44,8 @@ interface Picture {
   readonly name: string
   readonly title: string
   readonly svg: string
+  /** Paragraphs below the picture. */
+  readonly notes?: readonly string[]
 }
 
 /** `COMPARISON.md`, and the pictures that it shows in `comparison/`. */
@@ -44,10 +59,14 @@ export function comparisonFiles(results: Results): ComparisonFile[] {
 
 /** A page that shows it as an image gives it no styles: it brings its own. */
 function standalone(svg: string): string {
-  return svg.replace('>', `><style>${drawingStyle()}svg{background:var(--card)}</style>`)
+  return svg.replace('>', `><style>${STYLE}</style>`)
 }
 
 const WIDE = { width: 860, height: 340 }
+const GROWTHS = [
+  { experiment: 'chains', name: 'chains', kind: 'steps' },
+  { experiment: 'key-count', name: 'keys', kind: 'log' },
+] as const
 
 function picturesOf(results: Results): Picture[] {
   const bars = contests(results).map((contest) => ({
@@ -55,8 +74,8 @@ function picturesOf(results: Results): Picture[] {
     title: contestTitle(contest),
     svg: barChart(contestBars(contest), 640),
   }))
-  const line = (name: string, title: string, chart: LineChart): Picture[] =>
-    chart.series.length === 0 ? [] : [{ name, title, svg: lineChart(chart, WIDE) }]
+  const line = (name: string, title: string, chart: LineChart, notes: readonly string[] = []): Picture[] =>
+    chart.series.length === 0 ? [] : [{ name, title, svg: lineChart(chart, WIDE), notes }]
   return [
     ...bars,
     ...line('read-ratio', 'Throughput by share of reads', ratioChart(results)),
@@ -68,6 +87,15 @@ function picturesOf(results: Results): Picture[] {
     ),
     ...line('value-size-reads', 'Reads by size of the value', sizeChart(results, 'reads')),
     ...line('value-size-writes', 'Writes by size of the value', sizeChart(results, 'writes')),
+    ...['reads', '50 % reads', 'writes'].flatMap((workload) =>
+      GROWTHS.flatMap((sweep) =>
+        line(
+          slug(`${sweep.experiment}-${workload}`),
+          `${capital(workload)} by number of ${sweep.name}`,
+          sweepChart(results, { workload, ...sweep }),
+        ),
+      ),
+    ),
     ...failurePoints(results).flatMap((point) =>
       line(
         slug(`failure-${point.system}-${point.workload.name}`),
@@ -76,7 +104,10 @@ function picturesOf(results: Results): Picture[] {
       ),
     ),
     ...results.figures.flatMap((figure) =>
-      line(`paper-${slug(figure.id)}`, `${figure.source}: ${figure.title}`, paperChart(figure)),
+      line(`paper-${slug(figure.id)}`, `${figure.source}: ${figure.title}`, paperChart(figure), [
+        figure.conditions,
+        ...figure.remarks,
+      ]),
     ),
   ]
 }
@@ -90,16 +121,13 @@ const slug = (text: string) =>
 
 function markdown(results: Results, pictures: readonly Picture[]): string {
   const { machine } = results
+  const contended = [...pointsOf(results, 'hot-key'), ...pointsOf(results, 'reads-under-writes')]
   const parts = [
     '# Comparison',
     `Written by \`catenary compare --markdown\` from one run; [the guide](guide/chain-or-quorum.md) says why the numbers are as they are. On your own machine: \`npm run compare\`.`,
     `${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, ${machine.kernel}, Node ${machine.node}, ${machine.fileSystem}; one fdatasync takes ${latencyText(machine.fdatasyncUs)}. Servers and load generator share the machine. ${results.began.slice(0, 10)}, commit ${results.commit}: \`${results.command}\`.`,
     ...(results.ended === null ? ['**Interrupted:** not every point has all of its rounds.'] : []),
-    '## What was found',
-    findings(results)
-      .map(({ sign, text }) => `- ${SIGNS[sign]}${cell(text)}`)
-      .join('\n'),
-    ...goalTable(results),
+    ...saturationNote(results),
     '## Side by side',
     'Medians (worst … best round). CPU and memory are those of all server processes.',
     ...contests(results).map(
@@ -108,10 +136,17 @@ function markdown(results: Results, pictures: readonly Picture[]): string {
     ),
     ...tableSection('Warming up', WARM_UP_RULE, [WARM_UP_HEAD, ...warmUpRows(results)]),
     ...tableSection('The first minute', FIRST_MINUTE_LEAD, [FIRST_MINUTE_HEAD, ...firstMinuteRows(results)]),
-    ...ycsbTable(results),
+    ...tableSection('Failover', STALL_LEAD, [STALL_HEAD, ...stallRows(results)]),
+    ...rateTable('YCSB', rateMatrix(results, pointsOf(results, 'ycsb'), 'where it reads')),
+    ...rateTable('Contention', rateMatrix(results, contended, 'always')),
+    ...tableSection('At a fixed rate', OPEN_LOOP_LEAD, [OPEN_LOOP_HEAD, ...openLoopRows(results)]),
     ...pictures
       .filter(({ title }) => !contests(results).some((contest) => contestTitle(contest) === title))
-      .map(({ title }) => `## ${title}\n\n${pictureOf(pictures, title)}`),
+      .flatMap(({ title, notes = [] }) => [
+        `## ${cell(title)}`,
+        pictureOf(pictures, title),
+        ...notes.map(cell),
+      ]),
     '## Systems',
     mdTable(
       ['', 'version', 'replicas', 'durability', 'flags'],
@@ -133,11 +168,21 @@ function markdown(results: Results, pictures: readonly Picture[]): string {
   return `${parts.join('\n\n')}\n`
 }
 
-const SIGNS = { ours: '**+** ', theirs: '**−** ', note: '' } as const
+/** Warns of the points at which the load generator, and not the store, may have been the bottleneck. */
+function saturationNote(results: Results): string[] {
+  const saturated = results.points.filter((point) => (clientShareOf(point)?.median ?? 0) > 0.9)
+  if (saturated.length === 0) return []
+  const names = [...new Set(saturated.map((point) => titleOf(results, point)))].join('; ')
+  return [
+    cell(
+      `In ${saturated.length} of ${results.points.length} points the load generator used more than 0.9 of a core: there the store may be faster than shown (${names}).`,
+    ),
+  ]
+}
 
 function pictureOf(pictures: readonly Picture[], title: string): string {
   const found = pictures.find((picture) => picture.title === title)
-  return found === undefined ? '' : `<img src="comparison/${found.name}.svg" alt="${title}">`
+  return found === undefined ? '' : `<img src="comparison/${found.name}.svg" alt="${escapeHtml(title)}">`
 }
 
 function contestTable(contest: Contest): string {
@@ -151,25 +196,27 @@ function contestTable(contest: Contest): string {
 const tableSection = (title: string, lead: string, [head = [], ...rows]: readonly string[][]): string[] =>
   rows.length === 0 ? [] : [`## ${title}`, lead, mdTable(head, rows)]
 
-function goalTable(results: Results): string[] {
-  const found = goals(results)
-  if (found.length === 0) return []
-  return [
-    '## Goals',
-    `${goalsText(found)}. Each is a ratio of two medians of this run: ours, then the other.`,
-    mdTable(GOAL_HEAD, goalRows(found, '**missed**')),
-  ]
-}
-
-function ycsbTable(results: Results): string[] {
-  const points = pointsOf(results, 'ycsb')
-  if (points.length === 0) return []
-  const { head, rows } = rateMatrix(results, points, 'where it reads')
+function rateTable(title: string, { head, rows }: ReturnType<typeof rateMatrix>): string[] {
   const cells = rows.map(({ name, rates }) => [
     name,
     ...rates.map((rate) => (rate === null ? '' : rateText(rate))),
   ])
-  return ['## YCSB', mdTable(head, cells)]
+  return rows.length === 0 ? [] : [`## ${title}`, mdTable(head, cells)]
+}
+
+const OPEN_LOOP_LEAD = 'Operations begin when they are due, and their latency counts from that moment.'
+const OPEN_LOOP_HEAD = ['', 'offered', 'reached', 'median', 'p99']
+
+function openLoopRows(results: Results): string[][] {
+  const latencyOf = ({ runs }: Point, field: 'p50Us' | 'p99Us') =>
+    latencyText(medianOf(runs.map(({ load }) => load.all[field])))
+  return pointsOf(results, 'open-loop').map((point) => [
+    nameOf(results, point),
+    point.loop.type === 'open' ? rateText(point.loop.perSecond) : '',
+    rateText(rateOf(point)?.median ?? 0),
+    latencyOf(point, 'p50Us'),
+    latencyOf(point, 'p99Us'),
+  ])
 }
 
 export function mdTable(head: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -2,10 +2,9 @@
  * One colour and one mark for each system, the same in every chart. The colours are of the Okabe-Ito family
  * and never the only sign: marks differ, stale reads are dashed, and lines carry their names.
  */
-import { builtFile } from '../../sim/verdict-page/fill-page.ts'
 
 export interface Look {
-  /** A class of ui/public/drawing.css that sets `--c`. */
+  /** A class of style.ts that sets `--c`. */
   readonly className: string
   readonly mark: Mark
 }
@@ -15,14 +14,14 @@ export type Mark = 'circle' | 'square' | 'diamond' | 'triangle' | 'down' | 'cros
 const LOOKS: readonly (readonly [prefix: string, look: Look])[] = [
   ['catenary-craq', { className: 'k-craq', mark: 'circle' }],
   ['catenary-raft', { className: 'k-raft', mark: 'square' }],
-  ['catenary-primary', { className: 'k-star', mark: 'diamond' }],
+  ['catenary-primary', { className: 'k-primary', mark: 'diamond' }],
   ['catenary', { className: 'k-chain', mark: 'ring' }],
   ['etcd', { className: 'k-etcd', mark: 'square' }],
   ['zookeeper', { className: 'k-zookeeper', mark: 'diamond' }],
   ['jetstream', { className: 'k-jetstream', mark: 'triangle' }],
   ['redis', { className: 'k-redis', mark: 'down' }],
 ]
-const OTHER: Look = { className: 'k-bare', mark: 'cross' }
+const OTHER: Look = { className: 'k-other', mark: 'cross' }
 
 export function lookOf(system: string): Look {
   return LOOKS.find(([prefix]) => system.startsWith(prefix))?.[1] ?? OTHER
@@ -32,9 +31,3 @@ export function lookOf(system: string): Look {
 export function lookNumber(index: number): Look {
   return LOOKS[index % LOOKS.length]?.[1] ?? OTHER
 }
-
-/** Returns the styles of drawings on one line, for the report and for pictures in files of their own. */
-export const drawingStyle = (): string =>
-  builtFile('report-page/drawing.css')
-    .replace(/\/\*.*?\*\//gs, '')
-    .replace(/\s+/g, ' ')

@@ -1,4 +1,4 @@
-/** Maps values to places: linear, logarithmic, or evenly from one given value to the next. */
+/** Maps values to positions: linear, logarithmic, or evenly from one given value to the next. */
 
 export type ScaleKind = 'linear' | 'log' | 'steps'
 

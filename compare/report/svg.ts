@@ -8,7 +8,7 @@ export interface Size {
   readonly height: number
 }
 
-/** A place in a drawing: tenths are enough. */
+/** A coordinate in a drawing: tenths are enough. */
 export const n = (value: number) => String(Math.round(value * 10) / 10)
 
 /** @param about - describes the drawing for readers who cannot see it. */

@@ -70,7 +70,7 @@ const FLAVOURS = {
   },
   'primary-backup': {
     title: 'Catenary, primary-backup',
-    says: 'a star: the primary waits for all its backups',
+    says: 'primary/backup: the primary waits for all its backups',
     protocol: 'primary-backup',
     ways: [strong('primary', 'head')],
   },

@@ -23,13 +23,13 @@ const outputs = new Map<string, string>()
  */
 export function outputOf(program: string, args: readonly string[]): string | null {
   const PATH = serverPath()
-  const question = [PATH, program, ...args].join(' ')
-  const known = outputs.get(question)
+  const commandLine = [PATH, program, ...args].join(' ')
+  const known = outputs.get(commandLine)
   if (known !== undefined) return known
   const options = { env: { ...process.env, PATH }, encoding: 'utf8', timeout: 10_000 } as const
   const { status, stdout, stderr } = spawnSync(program, args, options)
   if (status !== 0) return null
-  outputs.set(question, `${stdout}${stderr}`)
+  outputs.set(commandLine, `${stdout}${stderr}`)
   return `${stdout}${stderr}`
 }
 

@@ -69,7 +69,7 @@ export class PeerProcess {
     return child?.pid !== undefined && child.exitCode === null && child.signalCode === null
   }
 
-  /** Starts the program; whether it is ready is another question (`ready`). */
+  /** Starts the program, and does not wait until it is ready (`ready` does). */
   async launch(): Promise<void> {
     const { program, args, directory, env } = this.command
     await mkdir(directory, { recursive: true })
@@ -157,7 +157,7 @@ export class PeerProcess {
  */
 export function ask(
   port: number,
-  question: string,
+  request: string,
   enough: (answer: string) => boolean,
   timeoutMs = 2000,
 ): Promise<string> {
@@ -165,7 +165,7 @@ export function ask(
     let answer = ''
     const socket = connect({ host: '127.0.0.1', port })
     socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`no answer from port ${port}`)))
-    socket.once('connect', () => socket.write(question))
+    socket.once('connect', () => socket.write(request))
     socket.on('data', (chunk: Buffer) => {
       answer += chunk.toString('latin1')
       if (enough(answer)) socket.end()

@@ -16,7 +16,6 @@ export interface PeerMember {
 }
 
 export interface Peer extends Omit<System, 'kind' | 'start'> {
-  readonly kind?: System['kind']
   readonly portsEach: number
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
@@ -41,12 +40,12 @@ export interface Peer extends Omit<System, 'kind' | 'start'> {
 }
 
 export function peerSystem(peer: Peer): System {
-  const { id, title, kind = 'peer', effort, lacks = [], supports, missing } = peer
+  const { id, title, effort, lacks = [], supports, missing } = peer
   const start = async (options: SystemOptions): Promise<RunningSystem> => {
     const { group, members } = await startMembers(peer, options)
     const endpoints = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
     return {
-      record: { id, title, kind, replicas: members.length, ...peer.describe(options) },
+      record: { id, title, kind: 'peer', replicas: members.length, ...peer.describe(options) },
       variants: peer.variants(endpoints, options).map(({ target, ...variant }) => ({
         ...variant,
         target,
@@ -66,7 +65,7 @@ export function peerSystem(peer: Peer): System {
       stop: () => group.end(),
     }
   }
-  return { id, title, kind, effort, lacks, supports, missing, start }
+  return { id, title, kind: 'peer', effort, lacks, supports, missing, start }
 }
 
 /**
@@ -80,9 +79,9 @@ export async function startMembers(
 ): Promise<{ group: PeerGroup; members: readonly PeerMember[] }> {
   const size = peer.size?.(options) ?? options.replicas
   const ports = await freePorts(peer.portsEach * size)
-  const members = Array.from({ length: size }, (_, place): PeerMember => {
-    const name = `${peer.id}-${place + 1}`
-    const own = ports.slice(place * peer.portsEach, (place + 1) * peer.portsEach)
+  const members = Array.from({ length: size }, (_, index): PeerMember => {
+    const name = `${peer.id}-${index + 1}`
+    const own = ports.slice(index * peer.portsEach, (index + 1) * peer.portsEach)
     return { name, directory: join(options.directory, name), ports: own }
   })
   const commands = members.map(async (member) => {

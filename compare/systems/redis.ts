@@ -10,7 +10,7 @@ const DURABILITY = {
   memory: { flags: ['--appendonly no'], says: 'appendonly no' },
 } as const
 
-export const redisVersion = () => versionOf('redis-server', ['--version'])
+const redisVersion = () => versionOf('redis-server', ['--version'])
 
 const settings = ({ durability }: SystemOptions): string[] => [
   // No snapshots in between: they are neither durability nor part of what is compared.
@@ -77,7 +77,7 @@ const redisSystem = ({ size, ...names }: Shape): System =>
   })
 
 /**
- * A single Redis is measured once, beside stores of three replicas, and has no place where the
+ * A single Redis is measured once, beside stores of three replicas, and takes no part where the
  * number of replicas varies.
  */
 export const redis = redisSystem({
@@ -95,7 +95,7 @@ export const redisWait = redisSystem({
 })
 
 /** @throws where the server is still loading. */
-export async function redisInfo(port = 0): Promise<string> {
+async function redisInfo(port = 0): Promise<string> {
   const answer = await ask(port, 'INFO replication\r\nQUIT\r\n', (said) => said.endsWith('+OK\r\n'))
   if (!answer.startsWith('$')) throw new Error(answer.trim() || 'no answer')
   return answer

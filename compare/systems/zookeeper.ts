@@ -58,7 +58,7 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
   portsEach: 3,
   readyMs: READY_MS,
   async command({ directory, ports }, all, options) {
-    const place = all.findIndex((member) => member.directory === directory)
+    const index = all.findIndex((member) => member.directory === directory)
     const lines = [
       `dataDir=${directory}/data`,
       'clientPortAddress=127.0.0.1',
@@ -69,7 +69,7 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
         : all.map((member, i) => `server.${i + 1}=127.0.0.1:${member.ports[1]}:${member.ports[2]}`)),
     ]
     await mkdir(`${directory}/data`)
-    await writeFile(`${directory}/data/myid`, `${place + 1}\n`)
+    await writeFile(`${directory}/data/myid`, `${index + 1}\n`)
     await writeFile(`${directory}/zoo.cfg`, `${lines.join('\n')}\n`)
     const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'
     const flags = [...javaFlags(java, options), logLevel, '-cp', `${JAR}:${LOGGER_JAR}`]

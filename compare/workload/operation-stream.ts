@@ -4,7 +4,7 @@ import { keyName } from './fnv-hash.ts'
 import { type DrawKey, drawKeys } from './key-chooser.ts'
 import type { Rng } from './zipfian.ts'
 
-/** Several values take turns, so that a store that notices equal values gains nothing. */
+/** Several values alternate, so that a store that notices equal values gains nothing. */
 const VALUES = 8
 /** Operations on records beyond so many are made anew each time: ten million would take gigabytes. */
 const KEPT_MAX = 1_000_000

@@ -35,7 +35,6 @@ const PAGES: Readonly<Record<string, string>> = {
   page: '.',
   'student-page': 'ui/student',
   'verdict-page': '../../sim/verdict-page/ui',
-  'report-page': '../../compare/report/ui',
 }
 
 /** Builds one page: `--mode` names it, and its folder in dist/. */

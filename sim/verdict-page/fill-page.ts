@@ -11,10 +11,7 @@ const PLACE = /<!--\{\{([a-z-]+)\}\}-->|\{\{([a-z-]+)\}\}/g
  * @param parts - the HTML for each place of the page.
  * @throws where the page is not built.
  */
-export function fillPage(
-  name: 'verdict-page' | 'report-page',
-  parts: Readonly<Record<string, string>>,
-): string {
+export function fillPage(name: 'verdict-page', parts: Readonly<Record<string, string>>): string {
   const page = builtFile(`${name}/index.html`)
   return page.replace(PLACE, (place, inComment, inText) => parts[inComment ?? inText] ?? place)
 }

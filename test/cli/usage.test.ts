@@ -112,7 +112,6 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
     [['get', 'a', 'b', '--raw'], /name one key/],
     [['scan', '--prefix', 'a', '--prefix', 'b'], /--prefix is given 2 times/],
     [['znode'], /Which of ls, tree, get/],
-    [['compare', '--plan', '--delay-ms', '50'], /--delay-ms is for --only losses/],
     [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],
     [['explore', 'raft', '--depth', '1', '--powerCuts', '1'], /--power-cuts is not for explore raft/],
     [['rebalance', '--plan', '--auto', 'on', '--timeout', '200ms'], /--auto does nothing beside --plan/],

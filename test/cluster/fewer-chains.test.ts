@@ -6,7 +6,6 @@ import { keysIn } from '../../cli/backup/backup-file.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import { readClusterTree } from '../../cli/cluster-tree.ts'
 import type { Client } from '../../client/index.ts'
-import { fill } from '../../compare/elastic/closed-loop.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
@@ -111,3 +110,15 @@ test('slots are evened out by bytes, and backups of that time are whole', () =>
       expect(await keyCount(await other.connect())).toBe(KEYS)
     })
   }))
+
+/** Writes the keys `key:0`, `key:1` and so on, many at a time. */
+async function fill(
+  client: { put(key: string, value: string): Promise<unknown> },
+  keys: number,
+): Promise<void> {
+  let next = 0
+  const work = async () => {
+    while (next < keys) await client.put(`key:${next++}`, 'v'.repeat(100))
+  }
+  await Promise.all(Array.from({ length: 512 }, work))
+}

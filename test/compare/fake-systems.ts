@@ -84,7 +84,7 @@ export function fakeSystem(
   return {
     id,
     title,
-    kind: id.startsWith('bare') ? 'yardstick' : id.startsWith('catenary') ? 'catenary' : 'peer',
+    kind: id.startsWith('catenary') ? 'catenary' : 'peer',
     effort: { ways: 2, startMs: 2000 },
     supports: ({ durability, replicas }) => durability !== 'relaxed' && replicas <= 7,
     missing: async () => options.missing ?? null,

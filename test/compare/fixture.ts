@@ -79,20 +79,6 @@ const MADE: readonly Made[] = [
     variants: [['master', 'none', 143_000]],
     writes: 12_900,
   },
-  {
-    id: 'bare-read',
-    title: 'Bare Node.js, reads in Catenary’s codec',
-    kind: 'yardstick',
-    variants: [['read', 'none', 262_000]],
-    writes: 0,
-  },
-  {
-    id: 'bare-relay-sync',
-    title: 'Bare Node.js, writes down a row in Catenary’s codec',
-    kind: 'yardstick',
-    variants: [['relay', 'none', 0]],
-    writes: 32_600,
-  },
 ]
 
 const SPANS = 120
@@ -160,10 +146,10 @@ export function fixtureResults(): Results {
             outstanding: 1,
             rounds: 5,
           })
-        if (made.kind !== 'yardstick') add(made.id, variant, 'read-ratio', { workload, perSecond })
+        add(made.id, variant, 'read-ratio', { workload, perSecond })
       }
     const first = made.variants[0]
-    if (made.kind === 'yardstick' || first === undefined) continue
+    if (first === undefined) continue
     for (const letter of YCSB_LETTERS) {
       const workload = ycsb(letter, { recordCount: 10_000 })
       if (letter !== 'E' || made.id !== 'redis')
@@ -266,7 +252,7 @@ export function fixtureResults(): Results {
       title,
       kind,
       version: '0.0-fixture',
-      replicas: kind === 'yardstick' && id === 'bare-read' ? 1 : 3,
+      replicas: 3,
       durability: 'as if synced',
       group: 'durable',
       flags: ['--made-up=true', '--durability sync'],

@@ -16,9 +16,7 @@ const OPTIONS: PlanOptions = {
   long: false,
 }
 const world = fakeWorld()
-const systems = ['bare-read', 'bare-relay', 'catenary-craq', 'catenary-raft-lease', 'etcd', 'redis'].map(
-  (id) => fakeSystem(world, id),
-)
+const systems = ['catenary-craq', 'catenary-raft-lease', 'etcd', 'redis'].map((id) => fakeSystem(world, id))
 const planOf = (change: Partial<PlanOptions> = {}) => makePlan(systems, { ...OPTIONS, ...change })
 
 describe('a plan', () => {
@@ -30,22 +28,9 @@ describe('a plan', () => {
     )
     for (const order of orders.slice(0, 3))
       expect(order.split(',').sort()).toEqual(systems.map(({ id }) => id).sort())
-    // A median of five where the goals speak of it, of three elsewhere.
+    // A median of five for the main results, of three elsewhere.
     for (const order of orders.slice(3)) expect(order).not.toContain('catenary-raft-lease')
     expect(new Set(orders).size).toBeGreaterThan(3)
-  })
-
-  test('yardsticks do the one thing that they can', () => {
-    const { visits } = planOf()
-    const names = (id: string) => [
-      ...new Set(
-        visits
-          .filter(({ system }) => system === id)
-          .flatMap(({ points }) => points.map(({ workload }) => workload.name)),
-      ),
-    ]
-    expect(names('bare-read')).toEqual(['reads'])
-    expect(names('bare-relay')).toEqual(['writes'])
   })
 
   test('has every experiment, and measures what two of them share once', () => {
@@ -71,13 +56,9 @@ describe('a plan', () => {
       expect(points.map(({ workload }) => workload.name)).toEqual(['writes', 'writes'])
   })
 
-  test('who names systems gets all of it for them, and the yardsticks', () => {
+  test('who names systems gets all of it for them', () => {
     const { visits } = planOf({ systems: ['catenary-raft-lease'], only: ['headline', 'ycsb'] })
-    expect([...new Set(visits.map(({ system }) => system))].sort()).toEqual([
-      'bare-read',
-      'bare-relay',
-      'catenary-raft-lease',
-    ])
+    expect([...new Set(visits.map(({ system }) => system))].sort()).toEqual(['catenary-raft-lease'])
     expect(visits.some(({ points }) => points.some(({ experiments }) => experiments.includes('ycsb')))).toBe(
       true,
     )
@@ -90,7 +71,7 @@ describe('a plan', () => {
     expect(planMs(plan)).toBeLessThan(5 * 60_000)
   })
 
-  test('one round takes less than fifty minutes; the whole has a median of five for what the goals speak of', () => {
+  test('one round takes less than fifty minutes; the whole has a median of five for the main results', () => {
     const plan = makePlan(ALL_SYSTEMS, OPTIONS)
     expect(planMs(makePlan(ALL_SYSTEMS, { ...OPTIONS, rounds: 1 }))).toBeLessThan(50 * 60_000)
     const rounds = (experiment: string) =>

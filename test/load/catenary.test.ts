@@ -1,63 +1,13 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openTarget } from '../../compare/load/open-target.ts'
 import type { Target, WireOperation } from '../../compare/load/target.ts'
-import { listenBare } from '../../compare/yardsticks/bare-socket.ts'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
-import { decodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
-import { encodeFrame } from '../../protocol/frame.ts'
-import { asChainId, asEpoch, asIncarnation, asSeq, asServerId } from '../../protocol/ids.ts'
-import { evenSlotRanges } from '../../protocol/slots.ts'
+import { startFakeServer } from './fake-server.ts'
 
-type Asked = ClientMessage & { type: 'read' | 'write' }
-
-/** One server that is alone in each of its chains. `answer` may refuse a request; else it went well. */
-async function startServer(
-  chainCount: number,
-  answer: (message: Asked) => ServerMessage | null = () => null,
-) {
-  const heard: Asked[] = []
-  const member = { server: asServerId('bare'), incarnation: asIncarnation(1), serving: true, leaving: false }
-  const chains = evenSlotRanges(chainCount).map((range, i) => ({
-    chain: asChainId(`c${i}`),
-    epoch: asEpoch(1),
-    members: [member],
-    joining: null,
-    slots: [range],
-  }))
-  const reply = (message: ClientMessage): ServerMessage => {
-    const { call } = message
-    if (message.type === 'map-request') {
-      const addresses = { [member.server]: { host: '127.0.0.1', port, zone: '' } }
-      return { type: 'map-reply', call, map: { clusterId: 'x', chains, addresses } }
-    }
-    if (message.type !== 'read' && message.type !== 'write') throw new Error(`a load sent ${message.type}`)
-    heard.push(message)
-    return answer(message) ?? wentWell(message)
-  }
-  const { port, server } = await listenBare(
-    (send) => (payload) => send(encodeFrame(encodeServerBatch(decodeClientBatch(payload).map(reply)))),
-  )
-  const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // nobody listens at the first
-  const how = { transport: 'tcp', reads: 'spread', consistency: 'strong' } as const
-  const target = await openTarget({ kind: 'catenary', servers, ...how })
-  onTestFinished(async () => {
-    await target.close()
-    server.close()
-  })
+async function startServer(...shape: Parameters<typeof startFakeServer>) {
+  const { heard, spec } = await startFakeServer(...shape)
+  const target = await openTarget(spec)
+  onTestFinished(() => target.close())
   return { heard, target }
-}
-
-function wentWell({ type, call, command }: Asked): ServerMessage {
-  const at = asSeq(7)
-  if (type === 'write')
-    return { type: 'write-reply', call, result: { type: 'written', version: at, number: null } }
-  const found = { values: [], committed: true, at }
-  const isScan = command.type === 'scan'
-  return {
-    type: 'read-reply',
-    call,
-    result: isScan ? { type: 'page', keys: [], more: false, ...found } : { type: 'values', ...found },
-  }
 }
 
 const ask = (target: Target, ...operations: WireOperation[]) =>

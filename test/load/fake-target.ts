@@ -60,7 +60,7 @@ export class FakeTarget implements Target {
 /** A short closed loop of reads, changed as told. */
 export function loadTask(change: Partial<LoadTask> & { loop?: Loop } = {}): LoadTask {
   return {
-    target: { kind: 'bare', port: 1, codec: 'fixed' },
+    target: { kind: 'redis', endpoint: '127.0.0.1:1', wait: 0 },
     workload: ycsb('C', { recordCount: 100, valueBytes: 10 }),
     loop: { type: 'closed', outstanding: 4 },
     warmUpMs: 50,

@@ -1,18 +1,15 @@
 /** Real load processes: they run what the build made of compare/load (npm test builds first). */
 import { afterAll, describe, expect, test } from 'vitest'
 import { LoadProcesses } from '../../compare/load/run-load-process.ts'
-import { runBareServer } from '../../compare/yardsticks/bare-server.ts'
+import { startFakeServer } from './fake-server.ts'
 import { loadTask } from './fake-target.ts'
-
-const bare = (port: number) => ({ kind: 'bare', port, codec: 'fixed' }) as const
-const startBare = async () => bare(await runBareServer({ codec: 'fixed', port: 0, next: null, file: null }))
 
 const processes = new LoadProcesses()
 afterAll(() => processes.end())
 
 describe('a load process', () => {
   test('measures, and says when its span begins', async () => {
-    const target = await startBare()
+    const { spec: target } = await startFakeServer(1)
     let spans = 0
     const result = await processes.run(loadTask({ target, bucketMs: 50 }), { onSpan: () => spans++ })
     expect(spans).toBe(1)
@@ -23,11 +20,11 @@ describe('a load process', () => {
   })
 
   test('nobody there is a failure in words', async () => {
-    await expect(processes.run(loadTask({ target: bare(1) }))).rejects.toThrow('ECONNREFUSED')
+    await expect(processes.run(loadTask())).rejects.toThrow('ECONNREFUSED')
   })
 
   test('the signal ends it', async () => {
-    const target = await startBare()
+    const { spec: target } = await startFakeServer(1)
     const stop = new AbortController()
     const running = processes.run(loadTask({ target, measureMs: 60_000 }), {
       signal: stop.signal,

@@ -21,7 +21,7 @@ describe('CRAQ’s figures', () => {
   test('6: writes cost reads of CRAQ a part, and chain replication next to nothing; CRAQ stays far ahead', () => {
     const [figure] = make('craq-6')
     const craq = seriesOf(figure, 'CRAQ')
-    const each = seriesOf(figure, 'CRAQ, a question for each read')
+    const each = seriesOf(figure, 'CRAQ, a query for each read')
     const chain = seriesOf(figure, 'chain, tail')
     expect(last(craq)).toBeLessThan(0.95 * first(craq))
     expect(last(each)).toBeLessThan(last(craq))

@@ -16,10 +16,10 @@ const quick = { costs: emulabCosts, bytes: 500, measureMs: 100 }
 const readsOf = (length: number, readers: 'any' | 'tail', costs: Costs = emulabCosts) =>
   measureChain({ ...quick, costs, length, readers, reads: 30 * length, writesPerSecond: 0 }).perSecond('read')
 
-const underWrites = (questions: Costs['questions']) =>
+const underWrites = (queries: Costs['queries']) =>
   measureChain({
     ...quick,
-    costs: { ...emulabCosts, questions },
+    costs: { ...emulabCosts, queries },
     length: 3,
     readers: 'any',
     reads: 90,
@@ -65,7 +65,7 @@ describe('the world of the figures', () => {
     expect(shared.perSecond('read') / readOnly).toBeGreaterThan(0.5)
   })
 
-  test('a question for each read costs more than questions that reads share', () => {
+  test('a query for each read costs more than queries that reads share', () => {
     expect(underWrites('each').perSecond('read')).toBeLessThan(underWrites('shared').perSecond('read'))
   })
 

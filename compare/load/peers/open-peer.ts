@@ -104,13 +104,13 @@ function connectionsTo(
   }
 }
 
-/** Chooses in turn among the connections that are up. */
+/** Chooses round-robin among the connections that are up. */
 function roundRobin(connections: readonly Connection[]): Chooser {
-  let turn = 0
+  let next = 0
   return () => {
     for (let tried = 0; tried < connections.length; tried++) {
-      const connection = connections[turn]
-      turn = (turn + 1) % connections.length
+      const connection = connections[next]
+      next = (next + 1) % connections.length
       if (connection?.isOpen) return connection
     }
     return undefined

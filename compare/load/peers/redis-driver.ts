@@ -1,4 +1,4 @@
-/** RESP2 by hand: commands are written into the buffer of the turn, answers come in order. */
+/** RESP2 by hand: commands are written into the buffer of this iteration, answers come in order. */
 import type { WireOperation } from '../target.ts'
 import { type Driver, ProtocolError, type Wire } from './connection.ts'
 

@@ -1,4 +1,4 @@
-/** One ZooKeeper session: requests are written into the buffer of the turn, replies come in order. */
+/** One ZooKeeper session: requests are written into the buffer of this iteration, replies come in order. */
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import type { Request } from '../../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../../protocol/zookeeper/ops.ts'

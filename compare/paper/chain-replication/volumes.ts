@@ -22,11 +22,11 @@ interface Volumes {
 /** Forms chains of three random servers, each with one volume. Requests go to random volumes. */
 function formVolumes(servers: number, count: number, clientTimeoutUs = 100_000): Volumes {
   const world = new PaperWorld({ seed: servers, costs, servers, tickUs: null, clientTimeoutUs })
-  const places = world.rng.fork('places')
+  const rng = world.rng.fork('places')
   const chains = Array.from({ length: count }, (_, i) => asChainId(`v${i}`))
   for (const chain of chains) {
     const chosen = new Set<number>()
-    while (chosen.size < Math.min(REPLICAS, servers)) chosen.add(places.below(servers))
+    while (chosen.size < Math.min(REPLICAS, servers)) chosen.add(rng.below(servers))
     world.manager.form(
       chain,
       [...chosen].flatMap((i) => world.servers[i] ?? []),

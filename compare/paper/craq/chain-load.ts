@@ -45,7 +45,7 @@ export function formedChain(options: {
   writeOnce(world, putOf(bytes), () => {
     written = true
   })
-  for (let turn = 0; turn < 1000 && !written; turn++) world.scheduler.runFor(20 * options.costs.latencyUs)
+  for (let tries = 0; tries < 1000 && !written; tries++) world.scheduler.runFor(20 * options.costs.latencyUs)
   if (!written) throw new Error(`a chain of ${length} takes no write`)
   return world
 }

@@ -111,7 +111,7 @@ export function craq11(options: FigureOptions): Figure {
     ],
     remarks: [
       'We have no numbers of the paper’s figure. Reads that were on the way to the dead server wait for their client to give up, once; all others go to the servers that live.',
-      'While the dead server is still a member nothing commits, so the head stays dirty and its reads ask the tail. Each change of the chain costs the reads of that moment a few milliseconds, since questions of the old configuration are asked again.',
+      'While the dead server is still a member nothing commits, so the head stays dirty and its reads ask the tail. Each change of the chain costs the reads of that moment a few milliseconds, since queries of the old configuration are asked again.',
     ],
   })
 }

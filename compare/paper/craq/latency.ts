@@ -46,7 +46,7 @@ export function craq9(options: FigureOptions): Figure {
       paper: line(QUANTILES, (_, i) => paper[i] ?? 0),
     })),
     remarks: [
-      'A dirty read is a clean one and a question to the tail, so it takes twice as long on an idle chain; on a busy one the question also waits in the queues of two servers, and in ours for the question before it.',
+      'A dirty read is a clean one and a query to the tail, so it takes twice as long on an idle chain; on a busy one the query also waits in the queues of two servers, and in ours for the query before it.',
       'The paper’s idle latencies come in steps of 0.245 ms, as of a system that polls; ours have no steps.',
       'Writes pass every replica down and up. Under heavy load the paper’s grow from 5.75 to 20.65 ms between three and six replicas; ours grow with the number of queues only.',
     ],

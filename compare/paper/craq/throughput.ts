@@ -108,11 +108,11 @@ interface UnderWrites {
 
 function underWrites(options: FigureOptions, what: UnderWrites): Figure {
   const rates = pacedRates(options, what.rates)
-  const run = (readers: Readers, questions: Costs['questions']) =>
+  const run = (readers: Readers, queries: Costs['queries']) =>
     line(rates, (writesPerSecond) => {
       const load = { readers, reads: READS_PER_REPLICA * 3, writesPerSecond, bytes: what.bytes }
       const measureMs = options.quick ? 200 : what.bytes > SMALL ? 2000 : 600
-      const costs = { ...options.costs, questions }
+      const costs = { ...options.costs, queries }
       return rounded(measureChain({ costs, length: 3, ...load, measureMs }).perSecond('read'))
     })
   const [shared, each, chain] = [run('any', 'shared'), run('any', 'each'), run('tail', 'shared')]
@@ -124,11 +124,11 @@ function underWrites(options: FigureOptions, what: UnderWrites): Figure {
     conditions: `${READS_PER_REPLICA * 3} reads on the way, writes at random moments; ${options.costs.described}`,
     series: [
       { name: 'CRAQ', ours: shared },
-      { name: 'CRAQ, a question for each read', ours: each, paper: what.paperCraq },
+      { name: 'CRAQ, a query for each read', ours: each, paper: what.paperCraq },
       { name: 'chain, tail', ours: chain, paper: what.paperChain },
     ],
     remarks: [
-      `At the highest rate ours has lost ${lost(shared)} of its reads (${lost(each)} with a question for each), chain replication ${lost(chain)}; the paper ${lost(what.paperCraq)} and ${lost(what.paperChain)}.`,
+      `At the highest rate ours has lost ${lost(shared)} of its reads (${lost(each)} with a query for each), chain replication ${lost(chain)}; the paper ${lost(what.paperCraq)} and ${lost(what.paperChain)}.`,
       ONE_QUESTION,
       ...what.remarks,
     ],
@@ -136,7 +136,7 @@ function underWrites(options: FigureOptions, what: UnderWrites): Figure {
 }
 
 const ONE_QUESTION =
-  'The paper’s replicas ask the tail once for each dirty read; ours ask once for all reads that wait. Both are drawn: the same protocol runs in both, but in the second each read pays for its own question, at the asker and at the tail.'
+  'The paper’s replicas ask the tail once for each dirty read; ours ask once for all reads that wait. Both are drawn: the same protocol runs in both, but in the second each read pays for its own query, at the asker and at the tail.'
 
 export const craq6 = (options: FigureOptions): Figure =>
   underWrites(options, {
@@ -170,7 +170,7 @@ export const craq7 = (options: FigureOptions): Figure =>
       [100, 2259],
     ],
     remarks: [
-      'On the paper’s machines the card is the limit for large values, and questions are a hundredth of its bytes, so ours loses little. The paper loses the same third as with small values: as if each reader had only a few reads on the way and a dirty one took it twice as long (its figure 9), whatever the size.',
+      'On the paper’s machines the card is the limit for large values, and queries are a hundredth of its bytes, so ours loses little. The paper loses the same third as with small values: as if each reader had only a few reads on the way and a dirty one took it twice as long (its figure 9), whatever the size.',
     ],
   })
 
@@ -179,8 +179,8 @@ const PAPER_SATURATED = 250
 
 export function craq8(options: FigureOptions): Figure {
   const rates = pacedRates(options, [0, 25, 50, 100, 250, 500, 1000, 2000])
-  const run = (questions: Costs['questions']) => {
-    const costs = { ...options.costs, questions }
+  const run = (queries: Costs['queries']) => {
+    const costs = { ...options.costs, queries }
     const load = { readers: 'any', reads: READS_PER_REPLICA * 3, bytes: SMALL } as const
     const measureMs = options.quick ? 200 : 600
     const meters = rates.map((writesPerSecond) =>
@@ -205,11 +205,11 @@ export function craq8(options: FigureOptions): Figure {
     series: [
       { name: 'clean', ours: shared('clean') },
       { name: 'dirty', ours: shared('dirty') },
-      { name: 'clean, a question for each read', ours: each('clean'), paper: [[PAPER_SATURATED, 25.4]] },
-      { name: 'dirty, a question for each read', ours: each('dirty'), paper: [[PAPER_SATURATED, 42.3]] },
+      { name: 'clean, a query for each read', ours: each('clean'), paper: [[PAPER_SATURATED, 25.4]] },
+      { name: 'dirty, a query for each read', ours: each('dirty'), paper: [[PAPER_SATURATED, 42.3]] },
     ],
     remarks: [
-      `The paper’s numbers are for a chain saturated with writes. We set them at ${PAPER_SATURATED}/s, where its figure 6 ends, since their sum, 67.7%, is what that figure has left there (66.6%). Ours with a question for each read has ${sumAt(each)} there.`,
+      `The paper’s numbers are for a chain saturated with writes. We set them at ${PAPER_SATURATED}/s, where its figure 6 ends, since their sum, 67.7%, is what that figure has left there (66.6%). Ours with a query for each read has ${sumAt(each)} there.`,
       'Of the sum, less is dirty in ours. Our replicas learn from each answer of the tail what is committed, and are clean again before the ack has come, so a write leaves them dirty for a shorter time. With ever more writes the shares go where the paper’s are.',
       'Reads of the tail, a third of those asked, are clean however much is written. At the highest rates writes also take CPU time from reads.',
       ONE_QUESTION,

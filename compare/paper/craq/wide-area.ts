@@ -68,7 +68,7 @@ export function craq13(options: FigureOptions): readonly Figure[] {
       ],
       remarks: [
         'The paper says that chain replication’s latency is constant and that CRAQ’s local reads take about nothing on an idle chain; other numbers of it we do not have.',
-        'Once all reads are dirty, ours of many readers take longer than a round trip: they share questions, and one that finds a question on the way waits for the next (it may not join one that began before it). A reader alone, like the paper’s replicas that ask for each read, is then as slow as chain replication.',
+        'Once all reads are dirty, ours of many readers take longer than a round trip: they share queries, and one that finds a query on the way waits for the next (it may not join one that began before it). A reader alone, like the paper’s replicas that ask for each read, is then as slow as chain replication.',
       ],
     }),
     simulated(['craq', 13], {

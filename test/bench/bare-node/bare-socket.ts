@@ -1,8 +1,8 @@
 /** The least that a Node process can do to speak our frames: a hello, then payloads in both directions. */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'
+import { VERSIONS } from '../../../protocol/versions.ts'
 
 const HOST = '127.0.0.1'
 const FRAME_BYTES_MAX = 64 * 1024 * 1024

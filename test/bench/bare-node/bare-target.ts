@@ -1,9 +1,15 @@
-import { dialBare } from '../yardsticks/bare-socket.ts'
-import { CODECS } from '../yardsticks/codecs.ts'
-import type { Done, Target, TargetSpec } from './target.ts'
+import type { Done, Target } from '../../../compare/load/target.ts'
+import { dialBare } from './bare-socket.ts'
+import { CODECS, type CodecName } from './codecs.ts'
 
 /** The client of the yardsticks. It costs next to nothing: a store's client can be compared with it. */
-export async function openBare({ port, codec }: TargetSpec & { kind: 'bare' }): Promise<Target> {
+export async function openBare({
+  port,
+  codec,
+}: {
+  readonly port: number
+  readonly codec: CodecName
+}): Promise<Target> {
   const { requests, readReplies } = CODECS[codec]
   const writer = requests()
   /** Those that wait for each frame that was sent, and for the one that is being written. */

@@ -3,13 +3,10 @@
  * its writes on, appends them to a file with one fdatasync for all that arrived meanwhile, and acknowledges
  * them once it and all behind it have them. No epochs, no recovery, no exactly-once.
  */
-import { encodeFrame } from '../../protocol/frame.ts'
-import { until } from '../until.ts'
+import { encodeFrame } from '../../../protocol/frame.ts'
 import { dialBare, listenBare } from './bare-socket.ts'
 import { CODECS, type CodecName } from './codecs.ts'
 import { GroupCommit } from './group-commit.ts'
-
-const NEXT_MS = 10_000
 
 export interface BareShape {
   readonly codec: CodecName
@@ -44,8 +41,7 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
     behind++
     answerReady()
   }
-  // The next process may still be starting.
-  const relay = next === null ? null : await until('nobody listens', NEXT_MS, () => dialBare(next, onAnswer))
+  const relay = next === null ? null : await dialBare(next, onAnswer)
 
   const listening = await listenBare((send) => {
     const writer = replies()
@@ -65,5 +61,7 @@ export async function runBareServer({ codec, port, next, file }: BareShape): Pro
   return listening.port
 }
 
-if (process.argv[1] === import.meta.filename)
-  await runBareServer(JSON.parse(process.argv[2] ?? '') as BareShape)
+if (process.argv[1] === import.meta.filename) {
+  process.once('disconnect', () => process.exit(0))
+  process.send?.(await runBareServer(JSON.parse(process.argv[2] ?? '') as BareShape))
+}

@@ -3,13 +3,13 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { insertAll, loadRecords } from '../../compare/load/load-records.ts'
-import { openTarget } from '../../compare/load/open-target.ts'
+import { insertAll } from '../../compare/load/load-records.ts'
 import { runLoad } from '../../compare/load/run-load.ts'
 import type { Target, WireOperation } from '../../compare/load/target.ts'
 import { ycsb } from '../../compare/workloads.ts'
-import { runBareServer } from '../../compare/yardsticks/bare-server.ts'
-import { listenBare } from '../../compare/yardsticks/bare-socket.ts'
+import { runBareServer } from '../bench/bare-node/bare-server.ts'
+import { listenBare } from '../bench/bare-node/bare-socket.ts'
+import { openBare } from '../bench/bare-node/bare-target.ts'
 import { loadTask } from './fake-target.ts'
 
 const ask = (target: Target, operation: WireOperation) =>
@@ -17,8 +17,7 @@ const ask = (target: Target, operation: WireOperation) =>
 
 describe.each(['fixed', 'fields'] as const)('a bare server in %s', (codec) => {
   test('answers what is asked of it, values of every size', async () => {
-    const target = await openTarget({
-      kind: 'bare',
+    const target = await openBare({
       port: await runBareServer({ codec, port: 0, next: null, file: null }),
       codec,
     })
@@ -35,14 +34,13 @@ describe.each(['fixed', 'fields'] as const)('a bare server in %s', (codec) => {
 
   test('holds a load, loaded first', async () => {
     const spec = {
-      kind: 'bare',
       port: await runBareServer({ codec, port: 0, next: null, file: null }),
       codec,
     } as const
     const workload = ycsb('A', { recordCount: 300, valueBytes: 100 })
-    await loadRecords(spec, workload)
-    const target = await openTarget(spec)
-    const result = await runLoad(loadTask({ target: spec, workload }), target)
+    const target = await openBare(spec)
+    await insertAll(target, workload)
+    const result = await runLoad(loadTask({ workload }), target)
     await target.close()
     expect(result.errors).toBe(0)
     expect(result.all.count).toBeGreaterThan(100)
@@ -56,10 +54,10 @@ describe.each(['fixed', 'fields'] as const)('a bare relay in %s', (codec) => {
     let next: number | null = null
     for (const name of ['tail', 'middle', 'head'])
       next = await runBareServer({ codec, port: 0, next, file: onDisk ? join(folder, name) : null })
-    const spec = { kind: 'bare', port: next ?? 0, codec } as const
+    const spec = { port: next ?? 0, codec } as const
     const workload = { ...ycsb('A', { recordCount: 50, valueBytes: 20_000 }), shares: { update: 1 } }
-    const target = await openTarget(spec)
-    const result = await runLoad(loadTask({ target: spec, workload }), target)
+    const target = await openBare(spec)
+    const result = await runLoad(loadTask({ workload }), target)
     await target.close()
     expect(result.errors).toBe(0)
     expect(result.all.count).toBeGreaterThan(0)
@@ -75,13 +73,13 @@ test('a server that goes away in the middle of a run ends it with a clear error'
   const sockets: Socket[] = []
   const { port, server } = await listenBare(() => () => setTimeout(() => sockets[0]?.destroy(), 100))
   server.on('connection', (socket) => sockets.push(socket))
-  const spec = { kind: 'bare', port, codec: 'fixed' } as const
-  const target = await openTarget(spec)
-  await expect(runLoad(loadTask({ target: spec }), target)).rejects.toThrow(
+  const spec = { port, codec: 'fixed' } as const
+  const target = await openBare(spec)
+  await expect(runLoad(loadTask(), target)).rejects.toThrow(
     'a read failed: the bare process: the connection was closed (0 operations had succeeded',
   )
   server.close()
-  await expect(openTarget(spec)).rejects.toThrow('ECONNREFUSED')
+  await expect(openBare(spec)).rejects.toThrow('ECONNREFUSED')
 })
 
 test('loading gives up with the last error, and at the signal', async () => {

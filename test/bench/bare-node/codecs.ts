@@ -1,17 +1,17 @@
 /**
  * The two ways in which yardsticks write requests and replies: the store's own codec, and fields at fixed
- * places, the cheapest that a Node process can do. Both travel in the frames of the native protocol. Each
+ * offsets, the cheapest that a Node process can do. Both travel in the frames of the native protocol. Each
  * frame of requests is answered by one frame of replies, in the same order.
  */
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import {
   decodeClientBatch,
   decodeServerBatch,
   encodeClientBatch,
   encodeServerBatch,
-} from '../../protocol/codec/client-codec.ts'
-import { encodeFrame, FRAME_HEADER_BYTES, writeFrameHeader } from '../../protocol/frame.ts'
-import { asChainId, asKey, asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
+} from '../../../protocol/codec/client-codec.ts'
+import { encodeFrame, FRAME_HEADER_BYTES, writeFrameHeader } from '../../../protocol/frame.ts'
+import { asChainId, asKey, asMillis, asSeq, NO_SEQ } from '../../../protocol/ids.ts'
 
 /** Gathers the requests or the replies of one frame. */
 interface Writer {

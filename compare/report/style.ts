@@ -1,36 +1,28 @@
-/* These styles are for drawings, in the report and in files of their own. The build copies this file. */
+/** The styles that each picture carries, on one line. They follow the reader's choice of light or dark. */
+export const STYLE = `
 :root {
-  --ink: #18212b; --dim: #5a6672; --line: #dfe3e8; --faint: #eef1f4; --card: #ffffff; --bad: #b3270b;
-  --k-craq: #0063a6; --k-chain: #2a8fd0; --k-raft: #6a55b8; --k-star: #4f6d8f; --k-etcd: #b87400;
-  --k-zookeeper: #a8477f; --k-jetstream: #00795a; --k-redis: #c24a00; --k-bare: #77808c;
+  --ink: #18212b; --dim: #5a6672; --line: #dfe3e8; --card: #ffffff; --bad: #b3270b;
+  --k-craq: #0063a6; --k-chain: #2a8fd0; --k-raft: #6a55b8; --k-primary: #4f6d8f; --k-etcd: #b87400;
+  --k-zookeeper: #a8477f; --k-jetstream: #00795a; --k-redis: #c24a00; --k-other: #77808c;
 }
 @media screen and (prefers-color-scheme: dark) {
-  :root:not([data-theme=light]) {
-    --ink: #e7ecf2; --dim: #9eabb9; --line: #2d3743; --faint: #212a34; --card: #171e27; --bad: #ff8a68;
-    --k-craq: #5db2f5; --k-chain: #9bd3fb; --k-raft: #b3a2f5; --k-star: #a5bfdc; --k-etcd: #ecb23c;
-    --k-zookeeper: #e591c0; --k-jetstream: #3ccb9c; --k-redis: #ff8a50; --k-bare: #8d98a6;
-  }
-}
-@media screen {
-  :root[data-theme=dark] {
-    --ink: #e7ecf2; --dim: #9eabb9; --line: #2d3743; --faint: #212a34; --card: #171e27; --bad: #ff8a68;
-    --k-craq: #5db2f5; --k-chain: #9bd3fb; --k-raft: #b3a2f5; --k-star: #a5bfdc; --k-etcd: #ecb23c;
-    --k-zookeeper: #e591c0; --k-jetstream: #3ccb9c; --k-redis: #ff8a50; --k-bare: #8d98a6;
+  :root {
+    --ink: #e7ecf2; --dim: #9eabb9; --line: #2d3743; --card: #171e27; --bad: #ff8a68;
+    --k-craq: #5db2f5; --k-chain: #9bd3fb; --k-raft: #b3a2f5; --k-primary: #a5bfdc; --k-etcd: #ecb23c;
+    --k-zookeeper: #e591c0; --k-jetstream: #3ccb9c; --k-redis: #ff8a50; --k-other: #8d98a6;
   }
 }
 .k-craq { --c: var(--k-craq); }
 .k-chain { --c: var(--k-chain); }
 .k-raft { --c: var(--k-raft); }
-.k-star { --c: var(--k-star); }
+.k-primary { --c: var(--k-primary); }
 .k-etcd { --c: var(--k-etcd); }
 .k-zookeeper { --c: var(--k-zookeeper); }
 .k-jetstream { --c: var(--k-jetstream); }
 .k-redis { --c: var(--k-redis); }
-.k-bare { --c: var(--k-bare); }
+.k-other { --c: var(--k-other); }
 .chart text {
- 
-  font-family:
-    var(--sans, system-ui, -apple-system, "Segoe UI", "Helvetica Neue", "Liberation Sans", Arial, sans-serif);
+  font-family: system-ui, -apple-system, "Segoe UI", "Helvetica Neue", "Liberation Sans", Arial, sans-serif;
   font-size: 12px; fill: var(--dim);
 }
 .chart .grid { stroke: var(--line); stroke-width: 1; }
@@ -51,7 +43,8 @@
 .chart .event-text { fill: var(--bad); font-weight: 600; }
 .chart .bar { fill: var(--c); }
 .chart .stale .bar { opacity: .45; }
-.chart .bare .bar { opacity: .4; }
 .chart .spread { stroke: var(--ink); stroke-width: 1.4; opacity: .75; }
 .chart .leader { stroke: var(--line); stroke-width: 1; }
 .chart .axis-name { fill: var(--dim); font-size: 11.5px; }
+svg { background: var(--card); }
+`.replace(/\s+/g, ' ')

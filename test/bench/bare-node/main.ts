@@ -1,0 +1,80 @@
+/**
+ * The yardstick for our throughput: Node.js processes that do the work of a store without any protocol,
+ * recovery or exactly-once. One process answers reads, and three in a row pass writes on. The load generator
+ * is that of `catenary compare`.
+ *
+ *     npm run bench:bare -- [SECONDS] [FOLDER]    # the logs are written below FOLDER
+ */
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { insertAll } from '../../../compare/load/load-records.ts'
+import { runLoad } from '../../../compare/load/run-load.ts'
+import { mdTable } from '../../../compare/report/markdown.ts'
+import { mix } from '../../../compare/workloads.ts'
+import { NODE_ARGS } from '../../../runtime/node-args.ts'
+import { latencyText, rateText } from '../../../runtime/number-text.ts'
+import type { BareShape } from './bare-server.ts'
+import { openBare } from './bare-target.ts'
+import type { CodecName } from './codecs.ts'
+
+const CASES = [
+  { name: 'reads', readPercent: 100, processes: 1, isDurable: false },
+  { name: 'durable writes', readPercent: 0, processes: 3, isDurable: true },
+  { name: 'writes in memory', readPercent: 0, processes: 3, isDurable: false },
+] as const
+const OUTSTANDING = [1, 64, 256]
+
+const spanMs = 1000 * Number(process.argv[2] ?? 3)
+const folder = mkdtempSync(join(process.argv[3] ?? '.', 'bare-node-'))
+try {
+  const rows: string[][] = []
+  for (const one of CASES)
+    for (const codec of ['fixed', 'fields'] as const)
+      rows.push([one.name, codec, ...(await measure(one, codec))])
+  console.log(mdTable(['', 'codec', ...OUTSTANDING.map((count) => `${count} outstanding`)], rows))
+} finally {
+  rmSync(folder, { recursive: true })
+}
+
+/** @returns the median latency of a single operation, and the rates with more outstanding. */
+async function measure(
+  { readPercent, processes, isDurable }: (typeof CASES)[number],
+  codec: CodecName,
+): Promise<string[]> {
+  const children: ChildProcess[] = []
+  let port = 0
+  // The last process of the row starts first, because each one connects to the one behind it.
+  for (let i = 0; i < processes; i++) {
+    const file = isDurable ? join(folder, `log-${i}`) : null
+    const shape: BareShape = { codec, port: 0, next: i === 0 ? null : port, file }
+    const child = fork(join(import.meta.dirname, 'bare-server.js'), [JSON.stringify(shape)], {
+      execArgv: [...NODE_ARGS.server],
+    })
+    children.push(child)
+    port = Number((await once(child, 'message'))[0])
+  }
+  const target = await openBare({ port, codec })
+  const workload = mix(readPercent, { valueBytes: 100 })
+  await insertAll(target, workload)
+  const cells: string[] = []
+  for (const outstanding of OUTSTANDING) {
+    const { all, perSecond } = await runLoad(
+      {
+        workload,
+        loop: { type: 'closed', outstanding },
+        warmUpMs: spanMs,
+        measureMs: spanMs,
+        seed: 1,
+        bucketMs: null,
+        tolerateErrors: false,
+      },
+      target,
+    )
+    cells.push(outstanding === 1 ? latencyText(all.p50Us) : rateText(perSecond))
+  }
+  await target.close()
+  for (const child of children.reverse()) child.kill()
+  return cells
+}
