@@ -26,6 +26,9 @@ type Flag =
 /** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
 export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
+/** Runs a read of the collection at its first argument, and yields after each member, where it may pause. */
+export type Steps = (space: Space, args: Args, reply: ReplyWriter) => Generator<void, void>
+
 /** A command as a replica knows it. */
 export interface Command {
   readonly name: string
@@ -41,6 +44,8 @@ export interface Command {
   readonly subcommands?: readonly string[]
   /** Carries the command out on a snapshot, perhaps several times. Absent: it is no command on keys. */
   readonly run?: Run
+  /** Does the same as `run`, but can go on in a later piece of work (long-reads.ts). */
+  readonly steps?: Steps
   /** Remembers the script of a request at the server of its client, although another server may run it. */
   readonly remember?: (args: Args, scripts: Scripts) => void
   /** Turns a request that only this server understands into one that all do. Null: it cannot. */
@@ -52,6 +57,14 @@ export interface Request<Known extends Command = Command> {
   readonly command: Known
   readonly args: Args
 }
+
+/** Makes the `run` and the `steps` of a command. */
+export const inSteps = (steps: Steps): Pick<Command, 'run' | 'steps'> => ({
+  steps,
+  run: (space, args, reply) => {
+    for (const _ of steps(space, args, reply));
+  },
+})
 
 export const isWrite = ({ flags }: Pick<Command, 'flags'>): boolean => flags.includes('write')
 

@@ -32,6 +32,8 @@ export interface KeyRange {
   readonly after?: Key | null
   /** About how many keys the caller is going to take. Default: all. */
   readonly count?: number
+  /** Whether the slots are those of a client's cursor, so that a repetition would ask for the same ones. */
+  readonly hasCursor?: boolean
 }
 
 export const PAGE_KEYS = 1000
@@ -50,15 +52,17 @@ export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>)
 export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
   session.listener.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
 
-export const SLOTS_LEFT = 'ERR some slots have left this server during the scan; begin it again'
-
 /** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
-function chainsOf({ store, proxies }: ListenerServices, slots: readonly SlotRange[]): ChainConfig[] {
+function chainsOf(
+  { store, proxies }: ListenerServices,
+  { slots, hasCursor = false }: KeyRange,
+): ChainConfig[] {
   const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
   if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
     return owners
-  throw new ReplyError(SLOTS_LEFT)
+  if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
+  throw new ReplyError('TRYAGAIN some slots have just left this server')
 }
 
 const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
@@ -78,10 +82,10 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
   const { slots, after: from = null, count = PAGE_KEYS } = range
   const prefix = asKey(range.prefix ?? '')
   // Keys are spread evenly, so each chain is asked for a little more than its share.
-  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, slots).length))
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAll(
-    mapOf(listener.store, () => chainsOf(listener, slots).map(({ chain }) => chain)),
+    mapOf(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
     // Rule: scan-ignores-moves
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
     { timers: listener.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
@@ -144,7 +148,7 @@ export async function totalOfChains(session: RedisSession): Promise<number | nul
     const hasOthers = listener.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
-  return sumOf(await Promise.all(chainsOf(listener, shownSlots(session)).map(countIn)))
+  return sumOf(await Promise.all(chainsOf(listener, { slots: shownSlots(session) }).map(countIn)))
 }
 
 /** Returns the number of keys by this server's replicas, without asking anybody; null: it is not known. */

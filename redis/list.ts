@@ -9,7 +9,6 @@ export type End = 'left' | 'right'
 
 /** The number of the first item of a new list, from which it can grow to both sides. */
 const MIDDLE = 2 ** 52
-const NO_ITEMS: readonly Uint8Array[] = []
 
 const idAt = (list: Collection, index: number): string => numberText(list.detail + index)
 
@@ -43,14 +42,19 @@ export function dropItems(list: Collection, end: End, count: number): void {
   if (end === 'left') list.detail += count
 }
 
-/** Reads the items from one index to another, which is not included. */
-export function itemsBetween(list: Collection, from: number, to: number): readonly Uint8Array[] {
-  if (from >= to) return NO_ITEMS
-  const items: Uint8Array[] = []
-  for (const { value } of list.parts(MEMBERS.list, idAt(list, from)))
-    if (items.push(value) >= to - from) break
-  return items
+/** Yields the items from one index to another, which is not included. */
+export function* itemsFrom(list: Collection, from: number, to: number): Generator<Uint8Array, void> {
+  if (from >= to) return
+  let at = from
+  for (const { value } of list.parts(MEMBERS.list, idAt(list, from))) {
+    yield value
+    if (++at >= to) return
+  }
 }
+
+export const itemsBetween = (list: Collection, from: number, to: number): readonly Uint8Array[] => [
+  ...itemsFrom(list, from, to),
+]
 
 /**
  * Replaces the items from one index to another, which is not included. It writes the items of the shorter

@@ -3,29 +3,34 @@ import type { RedisPorts } from './ports.ts'
 
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
+/** A piece that has used more would be too long at the next reading. */
+export const USED_MS_MAX = PIECE_MS_MAX - MS_BETWEEN_READINGS
 
 /** Measures one piece of work that cannot be counted. It measures CPU time, so a busy machine ends none. */
 export class PieceClock {
   readonly #ports: Pick<RedisPorts, 'timers' | 'cpuMs'>
-  readonly #msMax: number
   #readsAtMs: number
   #firstCpuMs: number | null = null
-  #isOver = false
+  #usedMs = 0
 
-  constructor(ports: Pick<RedisPorts, 'timers' | 'cpuMs'>, msMax = PIECE_MS_MAX - 2 * MS_BETWEEN_READINGS) {
+  constructor(ports: Pick<RedisPorts, 'timers' | 'cpuMs'>) {
     this.#ports = ports
-    this.#msMax = msMax
     this.#readsAtMs = ports.timers.nowMs() + MS_BETWEEN_READINGS
+  }
+
+  /** The time that the piece had used at the latest reading. The first one counts as one interval. */
+  usedMs(): number {
+    const nowMs = this.#ports.timers.nowMs()
+    if (nowMs < this.#readsAtMs) return this.#usedMs
+    this.#readsAtMs = nowMs + MS_BETWEEN_READINGS
+    const cpuMs = this.#ports.cpuMs()
+    this.#firstCpuMs ??= cpuMs
+    this.#usedMs = MS_BETWEEN_READINGS + cpuMs - this.#firstCpuMs
+    return this.#usedMs
   }
 
   /** Whether the piece has used up its time. */
   get isOver(): boolean {
-    const nowMs = this.#ports.timers.nowMs()
-    if (this.#isOver || nowMs < this.#readsAtMs) return this.#isOver
-    this.#readsAtMs = nowMs + MS_BETWEEN_READINGS
-    const cpuMs = this.#ports.cpuMs()
-    this.#firstCpuMs ??= cpuMs
-    this.#isOver = cpuMs - this.#firstCpuMs > this.#msMax
-    return this.#isOver
+    return this.usedMs() > USED_MS_MAX
   }
 }

@@ -22,7 +22,7 @@ import {
   writeOf,
 } from './operations.ts'
 import { type InputPositions, RefusedWrites } from './refused-writes.ts'
-import { ReplyError } from './reply-error.ts'
+import { ReplyError, TOO_MUCH } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Done, ListenerServices, RedisSession, Transaction } from './session.ts'
@@ -49,9 +49,15 @@ interface Batch extends GrowingWork {
   held: Holding | null
   /** Errors that answer the requests right behind this batch. */
   refusals: string[] | null
+  /** The number of times that a long read has come back unfinished. */
+  tries: number
 }
 
 const REFUSALS_IN_ROW_MAX = 16
+/** A long read is refused after so many tries. Those of a proxy may be spread over all replicas. */
+const TRIES_MAX = 48
+/** A change of the collection, after which the read begins again, counts as so many tries. */
+const TRIES_PER_CHANGE = 12
 
 export class Pipeline {
   readonly #session: RedisSession
@@ -164,6 +170,7 @@ export class Pipeline {
     if (first === undefined) return true
     if (!first.isSent) this.#send(first)
     if (first.outcome === null) return first.isAtHead && first.transaction === null
+    if (isUnfinished(first, first.outcome)) return this.#tryAgain(first)
     if (maySucceedApart(first, first.outcome)) {
       first.held?.end()
       const { requests, chain, isTracked } = first
@@ -179,6 +186,16 @@ export class Pipeline {
     batches.splice(0, shown)
     if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
       batches.unshift(restOf(first, first.outcome.count))
+    return true
+  }
+
+  /** Prepares to send a long read once more (long-reads.ts), or refuses it. */
+  #tryAgain(batch: Batch): true {
+    batch.held?.end()
+    batch.held = null
+    batch.tries += batch.outcome?.type === 'changed' ? TRIES_PER_CHANGE : 1
+    batch.isSent = batch.tries >= TRIES_MAX
+    batch.outcome = batch.isSent ? { type: 'refused', reason: TOO_MUCH } : null
     return true
   }
 
@@ -372,6 +389,7 @@ function batchOf(
     outcome: null,
     held: null,
     refusals: null,
+    tries: 0,
   }
 }
 
@@ -380,6 +398,9 @@ function restOf({ requests: all, chain, isTracked }: Batch, answered: number): B
   const requests = all.slice(answered)
   return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
 }
+
+const isUnfinished = ({ transaction }: Batch, outcome: Outcome): boolean =>
+  transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
 
 /**
  * Whether reads that have failed together may succeed alone: they cost too much for one piece, one of them

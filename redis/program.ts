@@ -25,6 +25,7 @@ import {
 import { isWrite, keysOf, type Request } from './command.ts'
 import { areaOf, DATABASES } from './databases.ts'
 import { inStore } from './faults.ts'
+import { LongReads, ReadUnfinished } from './long-reads.ts'
 import { ScriptStarved } from './lua/time-budget.ts'
 import type { ProgramHost } from './program-host.ts'
 import { commandOf } from './registry.ts'
@@ -128,13 +129,18 @@ function readRequest(reader: FieldReader): Request {
 }
 
 /** Makes the function with which the replicas of a server run programs. */
-export const programRunnerOf =
-  (host: ProgramHost): ProgramRunner =>
-  (call, state) =>
-    runProgram(call, state, host)
+export function programRunnerOf(host: ProgramHost): ProgramRunner {
+  const longReads = new LongReads()
+  return (call, state) => runProgram(call, state, host, longReads)
+}
 
 /** Runs a program. Unless the store fails, what the program throws is its answer, and it changes nothing. */
-export function runProgram(call: Call, state: ProgramState, host: ProgramHost): ProgramOutcome {
+export function runProgram(
+  call: Call,
+  state: ProgramState,
+  host: ProgramHost,
+  longReads?: LongReads,
+): ProgramOutcome {
   try {
     const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
@@ -142,12 +148,13 @@ export function runProgram(call: Call, state: ProgramState, host: ProgramHost): 
         return { writes: [], reply: CHANGED }
     const reach = reachOf(call, program, state)
     try {
-      return runRequests(program, state, host, reach)
+      return runRequests(program, state, host, reach, longReads)
     } catch (error) {
       if (!(error instanceof ScriptStarved)) throw error
       return runRequests(program, state, host, reach)
     }
   } catch (error) {
+    if (error instanceof ReadUnfinished) return { writes: [], reply: error.answer }
     const message =
       error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
     return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
@@ -229,6 +236,7 @@ function runRequests(
   state: ProgramState,
   host: ProgramHost,
   reach: Reach | null,
+  longReads?: LongReads,
 ): ProgramOutcome {
   // A client can send a program as a write although it only reads. Its reply is then part of the entry.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
@@ -238,8 +246,9 @@ function runRequests(
   replies.reset(false)
   replies.protocol = mode.protocol
   const ends: number[] = []
+  const mayPause = state.isCommitted === true && mode.mayEndEarly === true && requests.length === 1
   for (const request of requests) {
-    runCommand(space, request, replies)
+    runCommand(space, request, replies, mayPause ? longReads : undefined)
     ends.push(replies.length)
     if (mode.mayEndEarly && (space.cost > EARLY_END_COST || replies.length > LIMITS.readBytesWanted)) break
   }

@@ -21,6 +21,8 @@ export const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk
 export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 export const SLOT_DOWN = 'CLUSTERDOWN Hash slot not served'
 export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
+export const TOO_MUCH =
+  'ERR this request reads or writes too much at once; no key was changed. Use HSCAN, SSCAN, ZSCAN or smaller requests'
 export const NO_KEY = 'ERR no such key'
 
 export const wrongArity = (name: string) => `ERR wrong number of arguments for '${name}' command`

@@ -7,6 +7,7 @@ const KEPT_BYTES_MAX = 1024 * 1024
 /** An error may quote what the client has sent, and is cut off here. */
 const ERROR_BYTES_MAX = 128 * 1024
 const SHORT_BYTES = 64
+const SHORT_TEXT_BYTES = 24
 const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS, UNDERSCORE] = [13, 10, 36, 58, 42, 48, 45, 95]
 
 type Field = string | number | readonly string[]
@@ -77,8 +78,13 @@ export class ReplyWriter {
 
   /** Writes text in which each character stands for one byte. */
   #latin(text: string): void {
-    this.#room(text.length)
-    this.#length += this.#buffer.write(text, this.#length, 'latin1')
+    const { length } = text
+    this.#room(length)
+    const [buffer, at] = [this.#buffer, this.#length]
+    // A short loop beats the call into the engine.
+    if (length <= SHORT_TEXT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
+    else buffer.write(text, at, 'latin1')
+    this.#length += length
   }
 
   /** Writes the mark of a type, a number, and the end of the line. */

@@ -4,13 +4,12 @@ import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../
 import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
-import { PIECE_MS_MAX } from '../server/scheduler.ts'
 import { inStore } from './faults.ts'
 import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
-import { PieceClock } from './piece-clock.ts'
+import { PieceClock, USED_MS_MAX } from './piece-clock.ts'
 import type { ProgramHost } from './program-host.ts'
-import { ProgramStopped, ReplyError, WRONG_TYPE } from './reply-error.ts'
+import { ProgramStopped, ReplyError, TOO_MUCH, WRONG_TYPE } from './reply-error.ts'
 import type { Reach } from './script-keys.ts'
 
 const ZERO = asMillis(0)
@@ -50,11 +49,14 @@ const COST_OF_SCRIPT_MS = 1000
 /** A walk looks at all changed items. This number of them costs one unit. */
 const CHANGED_PER_UNIT = 32
 /**
- * Work can take far longer than it counts: the head looks at all changes of a collection that have not
- * committed, and the store may have to wait for its disk. So a program that only one replica runs also has a
- * bound on its CPU time. It is generous, so that on an ordinary machine the count decides.
+ * The count is only an estimate, so a program that only one replica runs is also measured. But one pause of
+ * the garbage collector must not end an ordinary request. So a program that costs no more than this has a
+ * more generous bound, which still ends it if its pages are slow: the store may have to wait for its disk.
  */
-const CPU_MS_MAX = 3 * PIECE_MS_MAX
+const SMALL_COST_MAX = COST_MAX / 8
+const SMALL_MS_MAX = 300
+/** A read that can pause does so after this much CPU time. */
+const PAUSE_MS = 70
 /** The clock is read at each page of a walk, and after this much of other work. */
 const COST_BETWEEN_LOOKS = 2000
 
@@ -62,7 +64,7 @@ type Item = Versioned & { readonly key: Key }
 
 /** The keys as a program sees them: the state that it runs on, with the changes that it has made so far. */
 export class Space {
-  readonly #state: ProgramState
+  #state: ProgramState
   readonly #seed: number
   readonly #host: ProgramHost | null
   /**
@@ -75,6 +77,10 @@ export class Space {
   read: Set<Key> | null = null
   /** Lets scripts use keys beyond their KEYS; null: they may not. */
   reach: Reach | null = null
+  /** Whether the program is a read that pauses when its time is up (long-reads.ts). */
+  mayPause = false
+  /** Whether that time is up. */
+  mustPause = false
   #messageBytes = 0
   /** The new value of each changed item; null: it was deleted. */
   readonly #changed = new Map<Key, Versioned | null>()
@@ -108,7 +114,8 @@ export class Space {
     // That time includes the commands of the scripts, which have counted their work already.
     this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
       usedMs += ms
-      this.spend(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
+      this.#count(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
+      this.#usedMs() // starts the clock, but a script that only calculates is stopped with its own error
     })
     return this.#scriptTime
   }
@@ -137,20 +144,46 @@ export class Space {
     return this.#cost
   }
 
+  /** Lets a read that has paused go on with the state of a later program, and with new time. */
+  resumeOn(later: Space): void {
+    this.#state = later.#state
+    this.#clock = null
+    this.mustPause = false
+  }
+
+  /** The CPU time so far; 0 if other replicas repeat the program, because then only the count may decide. */
+  #usedMs(): number {
+    if (this.#state.isRepeated || this.#host === null) return 0
+    this.#clock ??= new PieceClock(this.#host.ports)
+    return this.#clock.usedMs()
+  }
+
   /** @throws {ProgramStopped} the program has taken too long. */
   #lookAtTime(): void {
     this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
-    if (this.#state.isRepeated || this.#host === null) return
-    this.#clock ??= new PieceClock(this.#host.ports, CPU_MS_MAX)
-    if (this.#clock.isOver) this.spend(Number.POSITIVE_INFINITY)
+    const usedMs = this.#usedMs()
+    if (this.mayPause && !this.mustPause) this.mustPause = usedMs > PAUSE_MS
+    else if (usedMs > this.#msMax) throw new ProgramStopped(TOO_MUCH)
+  }
+
+  /**
+   * The CPU time that the program may use. Its changes are encoded and appended in the same piece. That is
+   * taken to last as long again as their share of the cost, so a large write has two thirds of the time.
+   */
+  get #msMax(): number {
+    if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
+    return USED_MS_MAX / (1 + (this.#changed.size * COST_OF_CHANGE) / this.#cost)
   }
 
   /** Counts work, in the unit of `COST_MAX`. @throws {ProgramStopped} the whole program has done too much. */
   spend(cost: number): void {
-    this.#cost += cost
-    if (this.#cost > COST_MAX)
-      throw new ProgramStopped('ERR this request reads too much at once; no key was changed')
+    this.#count(cost)
     if (this.#cost > this.#looksAtCost) this.#lookAtTime()
+  }
+
+  #count(cost: number): void {
+    this.#cost += cost
+    if (this.#cost > COST_MAX) throw new ProgramStopped(TOO_MUCH)
   }
 
   /** Counts work on so many bytes. @throws {ProgramStopped} the whole program has done too much. */
@@ -209,6 +242,11 @@ export class Space {
     const item = changed === undefined ? this.#stored(key) : changed
     this.spendOnItem(key.length + (item?.value.length ?? 0), isReserved(key) ? COST_OF_PART : COST_OF_KEY)
     return item
+  }
+
+  /** Returns the stored version of a key, if it has one. This counts as no work. */
+  versionOf(key: Key): Seq | undefined {
+    return this.#stored(key)?.version
   }
 
   #stored(key: Key): Versioned | null {

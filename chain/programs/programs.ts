@@ -38,6 +38,8 @@ export interface ProgramState {
   readonly wallMs: Millis
   /** Whether other replicas run the program, too. Then only this state may decide its outcome. */
   readonly isRepeated?: true
+  /** Whether this is a read of committed versions. Only then does a version always mean the same value. */
+  readonly isCommitted?: true
   /** Absent: the program may use its declared keys alone. */
   readonly undeclared?: UndeclaredKeys | undefined
 }
@@ -85,6 +87,7 @@ export function answerCall(
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq: at,
     wallMs,
+    isCommitted: true,
     undeclared,
   })
   if (writes.length > 0) return failure('BAD_ARGUMENT', 'this program changes keys: send it as a write')

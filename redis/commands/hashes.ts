@@ -2,7 +2,7 @@
  * Commands on hashes. Each field is an item of its own in the chain, so a change costs what the field costs.
  */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
+import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
 import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
@@ -61,23 +61,24 @@ const getFields: Run = (space, args, reply) => {
   for (const field of args.texts(2)) reply.bulkOrNull(hash?.get(field) ?? null)
 }
 
-const getAll: Run = (space, args, reply) => {
+const getAll: Steps = function* (space, args, reply) {
   const hash = stored(space, args)
   reply.map(hash?.size ?? 0)
   for (const { name, value } of hash?.members() ?? []) {
     reply.text(name)
     reply.bulk(value)
+    yield
   }
 }
 
-const listAll =
-  (what: 'name' | 'value'): Run =>
-  (space, args, reply) => {
+const listAll = (what: 'name' | 'value'): Steps =>
+  function* (space, args, reply) {
     const hash = stored(space, args)
     reply.array(hash?.size ?? 0)
     for (const member of hash?.members() ?? []) {
       if (what === 'name') reply.text(member.name)
       else reply.bulk(member.value)
+      yield
     }
   }
 
@@ -131,9 +132,27 @@ export const HASH_COMMANDS: readonly Command[] = [
     run: (space, args, reply) => reply.bulkOrNull(stored(space, args)?.get(args.text(2)) ?? null),
   },
   { ...READ, name: 'hmget', arity: -3, summary: 'Reads fields.', run: getFields },
-  { ...READ_ALL, name: 'hgetall', arity: 2, summary: 'Reads all fields with their values.', run: getAll },
-  { ...READ_ALL, name: 'hkeys', arity: 2, summary: 'Lists the names of all fields.', run: listAll('name') },
-  { ...READ_ALL, name: 'hvals', arity: 2, summary: 'Lists the values of all fields.', run: listAll('value') },
+  {
+    ...READ_ALL,
+    name: 'hgetall',
+    arity: 2,
+    summary: 'Reads all fields with their values.',
+    ...inSteps(getAll),
+  },
+  {
+    ...READ_ALL,
+    name: 'hkeys',
+    arity: 2,
+    summary: 'Lists the names of all fields.',
+    ...inSteps(listAll('name')),
+  },
+  {
+    ...READ_ALL,
+    name: 'hvals',
+    arity: 2,
+    summary: 'Lists the values of all fields.',
+    ...inSteps(listAll('value')),
+  },
   { ...READ, name: 'hlen', arity: 2, summary: 'Counts the fields.', run: size('hash') },
   { ...READ, name: 'hexists', arity: 3, summary: 'Tells whether a field exists.', run: has('hash') },
   {

@@ -1,7 +1,17 @@
 /** Commands on lists. None of them waits for an item. */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
-import { dropItems, type End, itemAt, itemsBetween, push, replaceItems, setItem, take } from '../list.ts'
+import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
+import {
+  dropItems,
+  type End,
+  itemAt,
+  itemsBetween,
+  itemsFrom,
+  push,
+  replaceItems,
+  setItem,
+  take,
+} from '../list.ts'
 import { integer, textOf } from '../numbers.ts'
 import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -61,12 +71,15 @@ function indicesAt(args: Args, list: Collection): { readonly from: number; reado
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
-const range: Run = (space, args, reply) => {
+const range: Steps = function* (space, args, reply) {
   for (const i of [2, 3]) integer(args, i)
   const list = stored(space, args)
   const { from, to } = list === null ? { from: 0, to: 0 } : indicesAt(args, list)
   reply.array(to - from)
-  if (list !== null) for (const item of itemsBetween(list, from, to)) reply.bulk(item)
+  for (const item of list === null ? [] : itemsFrom(list, from, to)) {
+    reply.bulk(item)
+    yield
+  }
 }
 
 const trim: Run = (space, args, reply) => {
@@ -212,7 +225,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     summary: 'Counts the items.',
     run: size('list'),
   },
-  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', run: range },
+  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...inSteps(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },
   { ...READ, name: 'lpos', arity: -3, summary: 'Finds an item.', run: position },
   { ...CHANGE, name: 'lset', arity: 4, summary: 'Replaces the item at an index.', run: set },

@@ -1,5 +1,4 @@
 /** Commands on all keys that a connection finds at its port (keyspace.ts). */
-
 import type { Scanned } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
 import { rootOf } from '../../protocol/collections.ts'
@@ -15,7 +14,6 @@ import {
   databaseKeys,
   MOVE_PATIENCE_MS,
   PAGE_KEYS,
-  SLOTS_LEFT,
   shownRoutes,
   shownSlots,
   storedKeys,
@@ -102,6 +100,7 @@ async function findAnchor(
   let { after } = start
   for await (const { key } of databaseKeys(session, {
     ...start,
+    hasCursor: true,
     count: after === null ? PAGE_KEYS : NEAR_KEYS,
   })) {
     if (anchorOf(key) === anchor) return { slots: start.slots, after }
@@ -146,7 +145,8 @@ async function scan(session: RedisSession, args: Args): Promise<Answer> {
   const shown: string[] = []
   let { after } = position
   let left = Math.min(count, PAGE_KEYS)
-  for await (const { key, value } of databaseKeys(session, { ...position, count: left + 1 })) {
+  const range = { ...position, count: left + 1, hasCursor: true }
+  for await (const { key, value } of databaseKeys(session, range)) {
     if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
     after = key
     const name = nameOf(session, key)
@@ -167,13 +167,7 @@ const sayPage =
 
 /** Picks a random key among the first ones. */
 async function randomKey(session: RedisSession): Promise<Answer> {
-  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS).catch(
-    (error: unknown) => {
-      // This client has begun no scan, so the same command may succeed.
-      const isMoved = error instanceof ReplyError && error.message === SLOTS_LEFT
-      throw isMoved ? new ReplyError('TRYAGAIN some slots have just left this server') : error
-    },
-  )
+  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS)
   const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }

@@ -161,20 +161,15 @@ const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]):
     keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
   )
 
-/** Makes SUNION, SINTER, SDIFF and, as an intersection of one set, SMEMBERS. */
-const plain = (name: string, operation: Operation, arity = -2): Command => ({
+/** Makes SUNION, SINTER or SDIFF. */
+const plain = (name: string, operation: Operation): Command => ({
   name,
-  arity,
+  arity: -2,
   flags: ['readonly'],
   group: 'set',
   keys: ALL_KEYS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
-  run: (space, args, reply) => {
-    if (args.count > 2) return reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()])
-    // The members of one set are all different. A map of them would take as long as reading them.
-    const members = collectionAt(space, keyAt(args, 1), 'set')?.members() ?? []
-    reply.textSet(Array.from(members, ({ name }) => name))
-  },
+  run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
 })
 
 /** Makes SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
@@ -214,7 +209,6 @@ const countPlain: Run = (space, args, reply) => {
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
 export const SET_ALGEBRA_COMMANDS: readonly Command[] = [
-  plain('smembers', 'inter', 2),
   plain('sinter', 'inter'),
   plain('sunion', 'union'),
   plain('sdiff', 'diff'),

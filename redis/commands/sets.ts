@@ -1,6 +1,6 @@
 /** Commands on sets. `set-algebra.ts` has those on several at once. */
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
 import { syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
@@ -26,6 +26,15 @@ const haveMembers: Run = (space, args, reply) => {
   const set = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
+}
+
+const listAll: Steps = function* (space, args, reply) {
+  const set = stored(space, args)
+  reply.set(set?.size ?? 0)
+  for (const { name } of set?.members() ?? []) {
+    reply.text(name)
+    yield
+  }
 }
 
 /** Runs SPOP key [count]. */
@@ -57,6 +66,7 @@ const move: Run = (space, args, reply) => {
 }
 
 export const SET_COMMANDS: readonly Command[] = [
+  { ...READ_ALL, name: 'smembers', arity: 2, summary: 'Lists all members.', ...inSteps(listAll) },
   { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', run: add },
   { ...REMOVE, name: 'srem', arity: -3, summary: 'Deletes members.', run: remove('set') },
   { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: size('set') },

@@ -1,6 +1,6 @@
 /** Commands on ranges of sorted sets. */
 import { collectionAt } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { type Command, inSteps, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
@@ -86,13 +86,16 @@ const counting = (name: string, type: RangeType): Command => ({
   arity: 4,
   flags: ['readonly', 'fast'],
   summary: 'Counts the members in a range.',
-  run: (space, args, reply) => {
+  ...inSteps(function* (space, args, reply) {
     const range = rangeAt(args, type, { min: 2, max: 3 })
     const zset = collectionAt(space, keyAt(args, 1), 'zset')
     let members = 0
-    if (zset !== null) for (const _ of within(zset, range)) members++
+    for (const _ of zset === null ? [] : within(zset, range)) {
+      members++
+      yield
+    }
     reply.integer(members)
-  },
+  }),
 })
 
 const removing = (name: string, type: RangeType): Command => ({

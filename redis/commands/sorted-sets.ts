@@ -1,7 +1,7 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
 import type { Key } from '../../protocol/ids.ts'
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
+import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
 import { latin1, printNumber, toScore } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
@@ -103,9 +103,8 @@ const getScores: Run = (space, args, reply) => {
   for (const name of args.texts(2)) showScore(scoreAt(zset, name), reply)
 }
 
-const rank =
-  (isReverse: boolean): Run =>
-  (space, args, reply) => {
+const rank = (isReverse: boolean): Steps =>
+  function* (space, args, reply) {
     const zset = stored(space, args)
     const name = args.text(2)
     if (zset === null || zset.get(name) === null) return reply.null()
@@ -113,6 +112,7 @@ const rank =
     for (const member of inOrder(zset)) {
       if (member.name === name) break
       before++
+      yield
     }
     reply.integer(isReverse ? zset.size - 1 - before : before)
   }
@@ -175,8 +175,8 @@ export const SORTED_SET_COMMANDS: readonly Command[] = [
     run: (space, args, reply) => showScore(scoreAt(stored(space, args), args.text(2)), reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
-  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },
-  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members behind one.', run: rank(true) },
+  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', ...inSteps(rank(false)) },
+  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members behind one.', ...inSteps(rank(true)) },
   {
     ...REMOVE,
     name: 'zpopmin',

@@ -17,25 +17,32 @@ test('pipelines of ZREVRANK in a set of 100,000', { timeout: STORY_TIMEOUT_MS },
   withCluster(CLUSTER, async ({ cluster }) => {
     const port = cluster.redisPort(await memberAt(cluster, 'head'))
     const other = await open(port)
-    for (let from = 0; from < MEMBERS; from += 2000)
-      await other.ask('ZADD', 'z', ...numbers(2000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
+    for (let from = 0; from < MEMBERS; from += 1000)
+      await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
     const before = await cluster.chain()
-    const request = encodeRequest(['ZREVRANK', 'z', `m${MEMBERS - 1}`])
+    // The requests differ, because equal ones would share their work.
+    let nextRank = 0
     for (const [connections, count] of [
       [1, 50],
       [40, 1],
     ] as const) {
       const wires = await Promise.all(numbers(connections).map(() => open(port)))
-      const replies: string[] = []
+      let [begun, answered] = [0, 0]
       const all = wires.map(async (wire) => {
-        wire.send(Buffer.concat(Array(count).fill(request)))
-        for (const _ of numbers(count)) replies.push(await wire.reply())
+        const ranks = numbers(count).map(() => nextRank++)
+        const requests = ranks.map((rank) => ['ZREVRANK', 'z', `m${MEMBERS - 1 - rank}`])
+        wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
+        await wire.reply()
+        begun++
+        for (const rank of ranks) {
+          expect(await wire.reply()).toBe(`:${rank}\r\n`)
+          answered++
+        }
       })
-      await expect.poll(() => replies.length, { timeout: 60_000 }).toBeGreaterThan(0)
+      await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
       expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
-      expect(replies.length).toBeLessThan((connections * count) / 2)
+      expect(answered).toBeLessThan((connections * count) / 2)
       await Promise.all(all)
-      expect(new Set(replies)).toEqual(new Set([':0\r\n']))
     }
     expect(await cluster.chain()).toMatchObject({ epoch: before?.epoch, members: before?.members })
   }),

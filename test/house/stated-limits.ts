@@ -127,7 +127,11 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'remembers {trackedBytesMax} MiB',
     ],
     'server/scheduler.ts': ['runs for {SLICE_MS} ms'],
-    'redis/space.ts': ['take at most {COPIED_MAX} members'],
+    'redis/space.ts': [
+      'take at most {COPIED_MAX} members',
+      'may use {SMALL_MS_MAX} ms',
+      'pause after {PAUSE_MS} ms',
+    ],
     'server/data-server-options.ts': ['looks for such keys every {TICK_MS} ms'],
   },
   'docs/SECURITY.md': {

@@ -5,6 +5,7 @@ import type { ProgramState } from '../../chain/programs/programs.ts'
 import { rootToBytes } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { threadTimeMs } from '../../redis/lua/thread-time.ts'
+import { ProgramHost } from '../../redis/program-host.ts'
 import { COMMANDS } from '../../redis/registry.ts'
 import { ReplyWriter } from '../../redis/reply-writer.ts'
 import { Args } from '../../redis/request-reader.ts'
@@ -16,7 +17,7 @@ import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const MEMBERS = 3000
-const TOO_MUCH = 'reads too much at once'
+const TOO_MUCH = 'too much at once'
 
 let solo: SoloServer
 let wire: RedisWire
@@ -164,9 +165,10 @@ test('short calls of a long script cannot fill the memory', async () => {
 
 test('slow pages end a walk, unless other replicas run the same program', () => {
   let nowMs = 0
-  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
+  const timers = { ...host.ports.timers, nowMs: () => nowMs }
+  const timed = new ProgramHost({ ...host.ports, timers, cpuMs: () => nowMs })
   const walk = (more: Partial<ProgramState>) => () => {
-    const space = new Space({ newestFrom: () => [], ...more } as ProgramState, 0, null, host)
+    const space = new Space({ newestFrom: () => [], ...more } as ProgramState, 0, null, timed)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(TOO_MUCH)

@@ -121,7 +121,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 3_200_200_007, redis: true },
     found: 'RANDOMKEY failed with the error of a scan when slots left its server, instead of TRYAGAIN',
-    cured: 'redis/commands/scanning.ts (randomKey)',
+    cured: 'redis/keyspace.ts (chainsOf)',
   },
 ]
 

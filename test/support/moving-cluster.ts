@@ -9,7 +9,6 @@ import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../
 import { joinRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { type NodeListener, openRedisListener } from '../../redis/node-listener.ts'
-import { nodeRedisPorts } from '../../redis/node-ports.ts'
 import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import { ProxyStore } from '../../redis/proxy-store.ts'
@@ -17,6 +16,7 @@ import type { RedisStore } from '../../redis/store.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { carrierOver } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork } from './memory-network.ts'
+import { untimedPorts } from './program-host.ts'
 import { RedisWire } from './redis-wire.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
@@ -66,8 +66,8 @@ export class MovingCluster {
 
   async #open(id: string): Promise<void> {
     const onBug = (error: unknown) => void this.#bugs.push(error)
-    const timers = { ...nodeRedisPorts.timers, nowMs: () => performance.now() + this.#skippedMs }
-    const programs = new ProgramHost({ ...nodeRedisPorts, timers })
+    const timers = { ...untimedPorts.timers, nowMs: () => performance.now() + this.#skippedMs }
+    const programs = new ProgramHost({ ...untimedPorts, timers })
     const server = new DataServer(
       {
         id: asServerId(id),

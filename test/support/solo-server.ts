@@ -18,7 +18,7 @@ import { evenSlotRanges } from '../../protocol/slots.ts'
 import type { Access } from '../../redis/access.ts'
 import { LocalStore } from '../../redis/local-store.ts'
 import { type NodeListener, openRedisListener, type RedisListenerOptions } from '../../redis/node-listener.ts'
-import { nodeRedisPorts } from '../../redis/node-ports.ts'
+import type { RedisPorts } from '../../redis/ports.ts'
 import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
@@ -29,6 +29,7 @@ import type { DataServerPorts } from '../../server/ports.ts'
 import { LeaseClock } from '../../server/process/clock.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openTcp } from '../../transport/tcp.ts'
+import { untimedPorts } from './program-host.ts'
 
 export interface SoloServer {
   readonly server: DataServer
@@ -66,6 +67,8 @@ interface SoloOptions {
   }
   /** Another server that leads the chains; this one follows. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
+  /** The clocks that measure programs. Default: programs use no CPU time. */
+  readonly clocks?: Pick<RedisPorts, 'timers' | 'cpuMs'>
   /** Says who may come in. Default: everybody. */
   readonly access?: Access
 }
@@ -127,7 +130,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const programs = new ProgramHost(nodeRedisPorts, onBug)
+  const programs = new ProgramHost({ ...untimedPorts, ...options.clocks }, onBug)
   const server = new DataServer(
     {
       id: ID,

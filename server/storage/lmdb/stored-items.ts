@@ -94,6 +94,7 @@ const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(8))
 const valueIn = (bytes: Buffer) => copyOf(bytes, STAMP_BYTES)
 
 const SLAB_BYTES = 8192
+const SHORT_BYTES = 32
 let slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
 let slabUsed = 0
 
@@ -112,7 +113,9 @@ function copyOf(bytes: Buffer, from: number): Uint8Array {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
     slabUsed = 0
   }
-  bytes.copy(slab, slabUsed, from, bytes.length)
+  // A short loop beats the call into the engine.
+  if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) slab[slabUsed + i] = bytes[from + i] ?? 0
+  else bytes.copy(slab, slabUsed, from, bytes.length)
   slabUsed += length
   return new Uint8Array(slab.buffer, slabUsed - length, length)
 }

@@ -1,0 +1,137 @@
+/** The bound on one piece of work holds on a slow machine. Here only the store takes time, by the item. */
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { Program } from '../../redis/program.ts'
+import { commandOf } from '../../redis/registry.ts'
+import { Args } from '../../redis/request-reader.ts'
+import { PIECE_MS_MAX } from '../../server/scheduler.ts'
+import { untimedPorts } from '../support/program-host.ts'
+import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const MEMBERS = 4000
+const TOO_MUCH = 'too much at once'
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
+
+let solo: SoloServer
+let wire: RedisWire
+let other: RedisWire
+let [nowMs, msPerItem, longestMs, pieces] = [0, 0, 0, 0]
+/** Is called after each program that reads. */
+let afterPiece = () => {}
+
+beforeAll(async () => {
+  const timers = { ...untimedPorts.timers, nowMs: () => nowMs }
+  solo = await startSoloServer({ clocks: { timers, cpuMs: () => nowMs } })
+  wire = await RedisWire.open(solo.listener.port)
+  other = await RedisWire.open(solo.listener.port)
+  const members = numbers(MEMBERS)
+  const pairs = members.flatMap((each) => [each, each])
+  await wire.ask('SADD', 'set', ...members)
+  await wire.ask('RPUSH', 'list', ...members)
+  await wire.ask('HSET', 'hash', ...pairs)
+  await wire.ask('ZADD', 'zset', ...pairs)
+  const { scan, get } = MemoryStore.prototype
+  MemoryStore.prototype.get = function (key) {
+    nowMs += msPerItem
+    return get.call(this, key)
+  }
+  vi.spyOn(MemoryStore.prototype, 'scan').mockImplementation(function (this: MemoryStore, options) {
+    const items = scan.call(this, options)
+    nowMs += msPerItem * items.length
+    return items
+  })
+  const { local } = solo.server
+  const read = local.read.bind(local)
+  vi.spyOn(local, 'read').mockImplementation((...given) => {
+    const beganMs = nowMs
+    read(...given)
+    longestMs = Math.max(longestMs, nowMs - beganMs)
+    pieces++
+    afterPiece()
+  })
+  return () => {
+    MemoryStore.prototype.get = get
+  }
+})
+
+beforeEach(() => {
+  nowMs += 60_000 // the reads of earlier tests are forgotten
+  ;[msPerItem, longestMs, pieces, afterPiece] = [0, 0, 0, () => {}]
+})
+
+afterAll(async () => {
+  vi.restoreAllMocks()
+  for (const each of [wire, other]) each?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+/** Writes at the head at once, between two pieces of a read. */
+function writeNow(...request: string[]): void {
+  const { listener, server } = solo
+  const args = Args.of(request)
+  const program = new Program([{ command: commandOf(args), args }], {
+    protocol: 2,
+    principal: null,
+    listener,
+  })
+  server.local.write(asChainId('c0'), program, () => {})
+}
+
+test.each([
+  ['HGETALL', 'hash'],
+  ['HKEYS', 'hash'],
+  ['SMEMBERS', 'set'],
+  ['LRANGE', 'list', '1', '-2'],
+  ['ZREVRANK', 'zset', `${MEMBERS - 3}`],
+  ['ZCOUNT', 'zset', '(0', '+inf'],
+])('%s gives the same answer in several pieces', async (...request) => {
+  const whole = await wire.ask(...request)
+  expect([whole[0], pieces]).toEqual([expect.stringMatching(/[*:]/), 1])
+  msPerItem = 0.05
+  expect((await wire.ask(...request)) === whole).toBe(true)
+  expect(pieces).toBeGreaterThan(2)
+  expect(longestMs).toBeLessThanOrEqual(PIECE_MS_MAX)
+})
+
+test('pipelines of two clients get their answers in order', async () => {
+  msPerItem = 0.05
+  const requests = [1, 2].map((i) => encodeRequest(['ZREVRANK', 'zset', `${MEMBERS - i}`]))
+  for (const each of [wire, other]) each.send(Buffer.concat([...requests, encodeRequest(['ZCARD', 'zset'])]))
+  for (const each of [wire, other])
+    for (const reply of [0, 1, MEMBERS]) expect(await each.reply()).toBe(`:${reply}\r\n`)
+})
+
+test('a read begins again if a member that it has passed is deleted', async () => {
+  msPerItem = 0.05
+  afterPiece = () => pieces === 1 && writeNow('ZREM', 'zset', '0')
+  expect(await wire.ask('ZRANK', 'zset', `${MEMBERS - 1}`)).toBe(`:${MEMBERS - 2}\r\n`)
+  await wire.ask('ZADD', 'zset', '0', '0')
+  expect(await wire.ask('ZRANK', 'zset', `${MEMBERS - 1}`)).toBe(`:${MEMBERS - 1}\r\n`)
+})
+
+test('a read is refused after a few tries if its collection changes all the time', async () => {
+  msPerItem = 0.05
+  afterPiece = () => writeNow('HINCRBY', 'hash', '0', '1')
+  expect(await wire.ask('HGETALL', 'hash')).toMatch(/^-ERR .* Use HSCAN/)
+  expect(pieces).toBeLessThan(20)
+})
+
+test('a read that cannot pause is refused when its time is up', async () => {
+  msPerItem = 0.007
+  const requests = [['MULTI'], ...Array<string[]>(5).fill(['SMEMBERS', 'set']), ['EXEC']]
+  wire.send(Buffer.concat(requests.map(encodeRequest)))
+  for (let i = 1; i < requests.length; i++) await wire.reply()
+  expect((await wire.reply()).slice(0, 100)).toContain(TOO_MUCH)
+  expect(longestMs).toBeLessThanOrEqual(PIECE_MS_MAX)
+})
+
+test('a write has less time than a read, because its entry has to be made, too', async () => {
+  msPerItem = 0.008
+  const keys = numbers(10_000).map((each) => `{k}${each}`)
+  expect(await wire.ask('EXISTS', ...keys)).toBe(':0\r\n')
+  expect(await wire.ask('MSET', ...keys.flatMap((key) => [key, 'v']))).toContain(TOO_MUCH)
+  expect(await wire.ask('EXISTS', '{k}0')).toBe(':0\r\n')
+})
