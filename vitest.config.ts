@@ -49,6 +49,7 @@ const LONGER = [
     'fewer-chains',
     'graceful-stop',
     'rolling-restart',
+    'rolling-upgrade',
     'quorum',
     'patroni',
     'curator',

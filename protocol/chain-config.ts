@@ -13,8 +13,9 @@ import {
   slotRanges,
 } from './json.ts'
 import type { SlotRange } from './slots.ts'
+import { FIRST_VERSION } from './versions.ts'
 
-/** One replica's place in a configuration. */
+/** One replica in a configuration. */
 export interface Member {
   readonly server: ServerId
   /**
@@ -68,6 +69,11 @@ export interface ChainConfig {
    * that servers and clients that were away hear of the end, and no other chain gets the name.
    */
   readonly removed?: true
+  /**
+   * The version of the protocol that the members may use, also in entries. Every member has it, and so will
+   * every server that joins. Ask `protocolVersionOf`.
+   */
+  readonly protocolVersion?: number
 }
 
 export const headOf = (config: ChainConfig): Member | null => config.members[0] ?? null
@@ -83,18 +89,21 @@ export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
 /** Whether a chain was added and has never had a slot, so that it has acknowledged no write of a key. */
 export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
+/** Returns the version of the protocol that a chain may use, or the newest that a registered server speaks. */
+export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
+  of.protocolVersion ?? FIRST_VERSION
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 
 /** Returns the members after one iteration of their chain, in which the head becomes the tail. */
 export const turned = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
 
-/** Returns the member before `server`. The head and strangers have none. */
+/** Returns the member before `server`. The head and non-members have none. */
 export function predecessorOf(config: ChainConfig, server: ServerId): Member | null {
   const position = positionOf(config, server)
   return position > 0 ? (config.members[position - 1] ?? null) : null
 }
 
-/** Returns the member after `server`. The tail and strangers have none. */
+/** Returns the member after `server`. The tail and non-members have none. */
 export function successorOf(config: ChainConfig, server: ServerId): Member | null {
   const position = positionOf(config, server)
   return position < 0 ? null : (config.members[position + 1] ?? null)
@@ -122,6 +131,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     moved: ifValid(v.object({ number: count, with: chainId })),
     givenUpTo: ifValid(count),
     removed: ifValid(v.literal(true)),
+    protocolVersion: ifValid(count),
   }),
   v.transform((config): ChainConfig => removedOnlyIfEmpty(config)),
   v.check(namesEachServerOnce, 'a configuration that names each server once'),

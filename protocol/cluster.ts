@@ -11,8 +11,8 @@ export type Durability = (typeof DURABILITIES)[number]
 /**
  * The protocol that keeps the copies of a chain alike. `craq` is the store. The others can be compared with
  * it, over the same listeners, logs and disks. `chain` is chain replication as first described. `raft` and
- * `raft-lease` are a quorum, with reads at the leader by ReadIndex or under its lease. `primary-backup` is a
- * star.
+ * `raft-lease` are a quorum, with reads at the leader by ReadIndex or under its lease. `primary-backup` sends from
+ * one member to all others.
  */
 export const REPLICATIONS = ['craq', 'chain', 'raft', 'raft-lease', 'primary-backup'] as const
 export type Replication = (typeof REPLICATIONS)[number]
@@ -103,8 +103,7 @@ export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions 
 export interface ServerRegistration {
   readonly server: ServerId
   /**
-   * The cluster whose data it holds. Managers of other clusters leave it alone. Absent: an older version has
-   * registered.
+   * The cluster whose data it holds. Managers of other clusters leave it alone. Absent: no manager does.
    */
   readonly clusterId?: string
   readonly incarnation: Incarnation
@@ -143,23 +142,23 @@ export interface ServerRegistration {
    * an older configuration has lost changes. Absent: `holds` is all that is known.
    */
   readonly seen?: Readonly<Record<ChainId, Epoch>>
-  /** Approximate size of each chain in this server's stores. Absent: an older version has registered. */
+  /** Approximate size of each chain in this server's stores. Absent: it has not told yet. */
   readonly bytes?: Readonly<Record<ChainId, number>>
-  /** What an acknowledged write rests on there at the moment. Absent: an older version has registered. */
+  /** What an acknowledged write rests on there at the moment. Absent: it has not told yet. */
   readonly durability?: Durability
-  /** Length of its coordinator session. Absent: an older version has registered. */
+  /** Length of its coordinator session. Absent: unknown. */
   readonly sessionTimeoutMs?: number
   /**
    * The setting of the cluster that this session has asked for. Absent: the server does not follow that
-   * setting, because it has its own, or is of an older version.
+   * setting, because it has its own.
    */
   readonly followedTimeoutMs?: number
   /** Set by a server that is being stopped or emptied by its operator. */
   readonly draining: boolean
   /** Whether its disk has no room for another chain, so that it is no spare. Absent: it has room. */
   readonly full?: boolean
-  /** Whether it knows how slots and heads move. Absent: an older version has registered. */
-  readonly movesSlots?: boolean
+  /** The newest version of the protocol that it speaks. Ask `protocolVersionOf`. */
+  readonly protocolVersion?: number
 }
 
 /**

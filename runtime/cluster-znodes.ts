@@ -134,7 +134,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
   followedTimeoutMs: ifValid(count),
   draining: v.fallback(v.boolean(), false),
   full: ifValid(v.literal(true)),
-  movesSlots: ifValid(v.literal(true)),
+  protocolVersion: ifValid(count),
 })
 
 /** `/catenary/servers/<id>`; null where it is no registration. */

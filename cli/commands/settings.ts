@@ -66,15 +66,10 @@ export const settingsCommand = command({
   },
 })
 
-/** @throws the cluster, or a server of it, cannot follow. */
-export function checkChange({ options: now, servers }: ClusterTree, change: Partial<ClusterOptions>): void {
+/** @throws the cluster cannot follow. */
+export function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
   if (hasFixedMembers(now.replication) && (change.replicationFactor ?? change.autoBalance) !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
-  const old = [...servers.values()].filter(({ durability }) => durability === undefined)
-  if (change.durability !== undefined && old.length > 0)
-    throw new Error(
-      `${old.map(({ server }) => server).join(', ')} would not follow, because an older version runs there: nothing was changed. Finish the upgrade first`,
-    )
 }
 
 /** Says which servers do not follow the durability of the cluster yet; null: all that run do. */

@@ -88,8 +88,7 @@ function replacements(
 }
 
 /** The chain turns, perhaps several times, until the right member is the head. */
-function turns(view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
-  if (whyHeadStays(view, config) !== null) return []
+function turns(_view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
   const servers = serversOf(config)
   return servers.flatMap((head, steps) => {
     const gain = better([...servers.slice(steps), ...servers.slice(0, steps)])
@@ -101,13 +100,6 @@ function turns(view: ManagerView, config: ChainConfig, better: Better): Candidat
 /** Says why a chain waits before it tries to turn again. */
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not turn in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
-
-/** Says why a chain cannot turn; null: it can. */
-export function whyHeadStays({ servers }: ManagerView, { chain, members }: ChainConfig): string | null {
-  const old = members.find(({ server }) => servers.has(server) && !servers.get(server)?.movesSlots)
-  if (old === undefined) return null
-  return `the head of ${chain} cannot move while ${old.server} runs a version that does not know how`
-}
 
 const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ server }) => server)
 
@@ -130,7 +122,7 @@ function describeMove({ rank, ...move }: Candidate): Move {
 }
 
 /** Whether nothing is under way in a chain, not even a move of slots, so that a member may be moved. */
-export function isSteady(view: ManagerView, { config }: ChainView): boolean {
+export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
   if (config === null || config.joining !== null || config.moving || config.yielding) return false
   if (config.members.length > membersWanted(view.options, config.chain)) return false
   return config.members.every(

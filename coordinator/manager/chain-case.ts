@@ -31,6 +31,7 @@ export interface Change {
   /** Absent: the members stay as they are. */
   readonly members?: readonly Member[]
   readonly joining?: Joiner | null
+  readonly protocolVersion?: number
   readonly step: ProposalStep
   readonly reason: string
 }

@@ -18,6 +18,7 @@ import {
 import { comeBack } from './last-member.ts'
 import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
+import { raiseProtocolVersion } from './protocol-version.ts'
 import { moveHead, releaseSurplus, rotateChain, takesPlace } from './shape-rules.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
@@ -41,6 +42,7 @@ const RULES: readonly Rule[] = [
   rotateChain,
   releaseSurplus,
   moveHead,
+  raiseProtocolVersion,
 ]
 
 /** The next step of one chain, or null where nothing is to be done now. */

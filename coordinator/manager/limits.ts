@@ -1,3 +1,5 @@
+import { VERSIONS } from '../../protocol/versions.ts'
+
 /** Times and caps of the planner. All durations in milliseconds. */
 export interface PlannerLimits {
   /** After its own election a manager removes nobody for this long; null = one session timeout (trap 17). */
@@ -36,6 +38,8 @@ export interface PlannerLimits {
    * for the one would wait for the new epochs of the other, too.
    */
   readonly betweenMovesMs: number
+  /** No chain gets a newer version of the protocol than the manager itself knows. */
+  readonly protocolVersionMax: number
 }
 
 export const PLANNER_LIMITS: PlannerLimits = {
@@ -51,4 +55,5 @@ export const PLANNER_LIMITS: PlannerLimits = {
   joinsPerServerMax: 8,
   lingerMs: 10_000,
   betweenMovesMs: 200,
+  protocolVersionMax: VERSIONS.newest,
 }

@@ -1,4 +1,4 @@
-import { type ChainConfig, type Member, memberOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, type Member, memberOf, protocolVersionOf } from '../../protocol/chain-config.ts'
 import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
@@ -217,11 +217,13 @@ export interface SpareSearch {
 }
 
 /**
- * Servers that could join: registered, not in this chain, not draining, not on probation, and with room for
- * the chain.
+ * Servers that could join: registered, not in this chain, not draining, not on probation, with room for
+ * the chain, and with its version of the protocol.
  */
 export const sparesFor = (search: SpareSearch): ServerRegistration[] =>
-  outsiders(search).filter((server) => hasRoom(search, server) && !isOnProbation(search, server.server))
+  outsiders(search).filter(
+    (server) => hasRoom(search, server) && !isTooOld(search, server) && !isOnProbation(search, server.server),
+  )
 
 const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
   wantedServers(view).filter(
@@ -231,6 +233,10 @@ const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
 /** A server that already holds the chain's data needs little more room. */
 const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =>
   !full || holds[config.chain] !== undefined
+
+/** Whether the chain's log may hold entries that the server cannot read. */
+const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
+  protocolVersionOf(server) < protocolVersionOf(config)
 
 /** Whether the server failed to join a moment ago, or was demoted. */
 function isOnProbation({ view, state, config, staying }: SpareSearch, server: ServerId): boolean {
@@ -245,6 +251,8 @@ export function whyNoSpare(search: SpareSearch): string {
   const others = outsiders(search)
   if (others.length === 0) return 'there is no spare server'
   const named = (servers: readonly ServerRegistration[]) => servers.map(({ server }) => server).join(', ')
+  const old = others.filter((server) => isTooOld(search, server))
+  if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${named(old)}`
   const failed = others.filter((server) => hasRoom(search, server))
   if (failed.length === 0) return `there is no room on the disk of ${named(others)}`
   return `${named(failed)} could not join, or did not keep up, and will be tried again`

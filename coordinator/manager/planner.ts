@@ -289,6 +289,7 @@ function propose(
 const applied = ({ yielding: _, ...config }: ChainConfig, change: Change): ChainConfig => ({
   ...config,
   ...(change.step === 'yield' && { yielding: true }),
+  ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),
   epoch: asEpoch(config.epoch + 1),
   members: change.members ?? config.members,
   joining: change.joining === undefined ? config.joining : change.joining,

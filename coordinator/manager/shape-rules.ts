@@ -8,7 +8,7 @@ import {
   turned,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isBalancing, rotationBackoffNote, whyHeadStays } from './balance.ts'
+import { isBalancing, rotationBackoffNote } from './balance.ts'
 import {
   type ChainCase,
   type Change,
@@ -19,7 +19,6 @@ import {
   wantedOf,
 } from './chain-case.ts'
 import { leastNeeded } from './placement.ts'
-import type { ManagerView } from './view.ts'
 
 /** Whether all members serve, and nobody comes or goes. */
 const isCalm = (chain: ChainCase): boolean =>
@@ -55,9 +54,7 @@ export function moveHead(chain: ChainCase): Change | null {
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
   const refusal =
-    headOf(config)?.server === next
-      ? `${next} is the head of ${config.chain}`
-      : whyNotHead(view, config, next)
+    headOf(config)?.server === next ? `${next} is the head of ${config.chain}` : whyNotHead(config, next)
   if (refusal !== null) chain.endMove(refusal)
   else if (state.rotationBackoffs.has(config.chain)) chain.wait(rotationBackoffNote(config.chain, state))
   else return { step: 'yield', reason: `${next} is to be the head of ${config.chain}` }
@@ -87,9 +84,9 @@ export function rotateChain(chain: ChainCase): Change | null {
 }
 
 /** Says why a server cannot be made the head of a chain; null: it can. */
-export function whyNotHead(view: ManagerView, config: ChainConfig, server: ServerId): string | null {
+export function whyNotHead(config: ChainConfig, server: ServerId): string | null {
   const member = memberOf(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
-  return whyHeadStays(view, config)
+  return null
 }

@@ -93,13 +93,9 @@ function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slo
 }
 
 /** Returns why slots cannot move in this cluster now; null: they can. */
-export function whySlotsStay({ options, servers }: ManagerView): string | null {
-  if (options.replication !== 'craq' && options.replication !== 'chain')
-    return `slots only move between chains, and this cluster has --replication ${options.replication}`
-  const old = [...servers.values()].filter(({ movesSlots }) => movesSlots !== true)
-  if (old.length === 0) return null
-  const names = old.map(({ server }) => server).join(', ')
-  return `slots cannot move while ${names} ${old.length > 1 ? 'run' : 'runs'} a version that does not know how`
+export function whySlotsStay({ options }: ManagerView): string | null {
+  if (options.replication === 'craq' || options.replication === 'chain') return null
+  return `slots only move between chains, and this cluster has --replication ${options.replication}`
 }
 
 /**

@@ -89,6 +89,7 @@ export type ProposalStep =
   | 'stay'
   | 'yield'
   | 'turn'
+  | 'raise-version'
   | 'return'
   | 'reset'
   | 'begin-move'

@@ -5,7 +5,7 @@ import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { Id } from '../../protocol/zookeeper/records.ts'
 import type { HeldBytes } from '../../transport/held-bytes.ts'
-import { tlsDriverIn } from '../../transport/tls-mistakes.ts'
+import { unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
 import type { Identities } from '../znodes/identities.ts'
 import { argumentBytes, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTraffic } from './traffic.ts'
@@ -183,7 +183,7 @@ export class ClientConnection {
 
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.malformed(this, (chunk === undefined ? null : tlsDriverIn(chunk)) ?? error.message)
+    this.#events.malformed(this, (chunk === undefined ? null : unexpectedTlsIn(chunk)) ?? error.message)
   }
 
   /** Reads the first four bytes, which may be a word. As a length, a word would be far too long. */

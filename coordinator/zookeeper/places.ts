@@ -8,7 +8,7 @@ import { AddressCounts } from '../../transport/address-counts.ts'
 import type { ClientConnection } from './client-connection.ts'
 
 /** Places for strangers of all addresses. One network may have half of them. */
-const STRANGERS_MAX = 10_000
+const UNAUTHENTICATED_MAX = 10_000
 /** Connections on trial. One more closes the oldest. */
 const TRIALS_MAX = 1000
 /** Packets of a connection on trial: its ConnectRequest, and several identities. */
@@ -18,7 +18,7 @@ const TRIAL_PACKET_BYTES_MAX = 4096
 export class ConnectionPlaces {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
-  readonly #networks = new AddressCounts(STRANGERS_MAX / 2, STRANGERS_MAX)
+  readonly #networks = new AddressCounts(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
   readonly #strangers = new Set<ClientConnection>()
   /** Connections on trial, with their packets. */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()

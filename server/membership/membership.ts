@@ -7,6 +7,7 @@ import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
+import { VERSIONS } from '../../protocol/versions.ts'
 import {
   chainFromJson,
   chainPath,
@@ -218,7 +219,7 @@ export class Membership {
       ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
-      movesSlots: true,
+      protocolVersion: VERSIONS.newest,
     }
     return JSON.stringify(registration)
   }

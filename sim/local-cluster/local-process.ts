@@ -59,8 +59,12 @@ export class LocalProcess {
     return readFileSync(this.#logFile, 'utf8')
   }
 
-  /** Starts the process, also a second time. Its output is appended to its log file. */
-  start(): void {
+  /**
+   * Starts the process, also a second time. Its output is appended to its log file.
+   *
+   * @param entry - another build of the program, for an upgrade.
+   */
+  start(entry = this.#entry): void {
     if (this.#child !== null) return
     const descriptor = openSync(this.#logFile, 'a', 0o600)
     // The channel only exists to be closed, so that the child notices when its parent is gone.
@@ -68,7 +72,7 @@ export class LocalProcess {
       ...this.#launcher,
       process.execPath,
       ...this.#nodeArgs,
-      this.#entry,
+      entry,
       ...this.#args,
     ]
     const child = spawn(program, words, {

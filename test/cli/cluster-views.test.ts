@@ -6,7 +6,7 @@ import { stillIn } from '../../cli/commands/chain/drain.ts'
 import { candidatesText, foresee } from '../../cli/commands/chain/reset.ts'
 import { planText } from '../../cli/commands/rebalance.ts'
 import { outOfShape, withReplicas } from '../../cli/commands/scale.ts'
-import { checkChange, notYetDurable, settingsText } from '../../cli/commands/settings.ts'
+import { notYetDurable, settingsText } from '../../cli/commands/settings.ts'
 import { ChildrenStory, DataStory } from '../../cli/commands/znode/watch.ts'
 import { notYetTimed, timeoutRemarks } from '../../cli/session-timeouts.ts'
 import { refuseWeaker, whatGetsWeaker } from '../../cli/weaker.ts'
@@ -247,12 +247,6 @@ describe('settings', () => {
     expect(timeoutRemarks(now)).toMatch(/yet; n1 was granted 4000 ms; n3 keeps its own 6000 ms$/)
   })
 
-  test('the durability stays as it is while a server would not follow', () => {
-    const mixed = tree([member('n1')], [registration('n1'), { ...registration('n2'), durability: 'sync' }])
-    expect(() => checkChange(mixed, { durability: 'memory' })).toThrow(/^n1 would not follow/)
-    expect(() => checkChange(mixed, { sessionTimeoutMs: 5000 })).not.toThrow()
-  })
-
   test('less safety for acknowledged writes needs a yes', () => {
     const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
     const weaker = (change: Partial<ClusterOptions>) => whatGetsWeaker(options, { ...options, ...change })
@@ -278,7 +272,7 @@ describe('rebalance', () => {
   })
 
   test('moves a head without a spare', () => {
-    const servers = ['n1', 'n2', 'n3'].map((server) => ({ ...registration(server), movesSlots: true }))
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = tree([], servers)
       return planText({

@@ -7,7 +7,6 @@ import { membersText } from '../../cluster-status.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { managerView } from '../../manager-view.ts'
 import { flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
@@ -38,7 +37,7 @@ export const moveHeadCommand = command({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-      const refusal = whyNotHead(managerView(tree), config, asServerId(to))
+      const refusal = whyNotHead(config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(PATHS.orders)
       await writeOrder(client, headOrderPath(chain), to)

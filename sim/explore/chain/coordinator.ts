@@ -192,5 +192,4 @@ const registrationOf = ({ server, incarnation, holds }: Registered, chain: Chain
   dataId: server,
   holds: holds === null ? {} : { [chain]: { ...holds, epoch: asEpoch(holds.epoch) } },
   draining: false,
-  movesSlots: true,
 })

@@ -104,9 +104,9 @@ describe('OneCluster: servers with data of another cluster', () => {
     expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('drop-gone: n1 n2')
   })
 
-  test('one that an older version registered does not say whose it is, and counts as ours', () => {
-    const { clusterId: _, ...older } = server('n3')
-    expect(next({ servers: [server('n1'), server('n2'), older], chain: config(4, 'n1 n2') })).toBe(
+  test('one whose registration does not say whose it is counts as ours', () => {
+    const { clusterId: _, ...unnamed } = server('n3')
+    expect(next({ servers: [server('n1'), server('n2'), unnamed], chain: config(4, 'n1 n2') })).toBe(
       'join: n1 n2 +n3',
     )
   })

@@ -111,7 +111,5 @@ describe('moving a head', () => {
   test('an order that cannot be carried out ends', () => {
     const calm = { ...order, chain: config(9, 'n1 n2 n3') }
     expect(next({ ...calm, head: 'n4' })).toBe('nothing: n4 does not serve c0, so it cannot be its head')
-    const servers = three.map((one) => ({ ...one, movesSlots: one.server !== 'n2' }))
-    expect(next({ ...calm, servers })).toMatch(/cannot move while n2 runs a version that does not know how/)
   })
 })

@@ -46,7 +46,6 @@ export function server(
     ),
     draining,
     full,
-    movesSlots: true,
   }
   return registration
 }

@@ -50,12 +50,10 @@ function viewOf(
     orders = [ORDER],
     reports = [],
     ofSource = reports,
-    old = false,
   }: {
     orders?: readonly SlotOrder[]
     reports?: readonly ReplicaReport[]
     ofSource?: readonly ReplicaReport[]
-    old?: boolean
   } = {},
 ): ManagerView {
   const server = (id: string) => ({
@@ -68,7 +66,6 @@ function viewOf(
     dataId: id,
     holds: {},
     draining: false,
-    movesSlots: !(old && id === 'n2'),
   })
   return {
     nowMs: asMillis(100_000),
@@ -165,12 +162,6 @@ describe('moves of slots', () => {
     expect(planned(viewOf(other))).toEqual(['end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1'])
     const kept = [chain(C0, [LOW], ended), chain(C1, [HIGH], under)]
     expect(planned(viewOf(kept))).toEqual(['cancel-move: c0@6 0-8191 1, c1@6 8192-16383 1'])
-  })
-
-  test('nothing moves while a server runs a version that does not know how', () => {
-    const { proposals, waiting } = plan(viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { old: true }))
-    expect(proposals).toEqual([])
-    expect(waiting[0]?.reason).toBe('slots cannot move while n2 runs a version that does not know how')
   })
 
   test('a chain that is added later begins without slots', () => {

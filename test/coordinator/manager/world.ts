@@ -351,7 +351,6 @@ export class World {
         holds: Object.fromEntries([...server.disk].map(([id, held]) => [id, { ...held, commit: held.last }])),
         draining: server.draining,
         bytes: this.bytes,
-        movesSlots: true,
       })
     }
     return registered

@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest'
+import { plan } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { FIRST_VERSION } from '../../../protocol/versions.ts'
+import { config, next, server, type ViewSketch, view } from './sketch.ts'
+
+const [OLD, NEW] = [FIRST_VERSION, FIRST_VERSION + 1]
+const servers = (...versions: number[]) =>
+  versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
+const whole = config(4, 'n1 n2 n3')
+const raised = { ...whole, protocolVersion: NEW }
+
+const proposed = (sketch: ViewSketch, protocolVersionMax = NEW) =>
+  plan(view(sketch), newPlannerState({ protocolVersionMax })).proposals.map(({ config }) => config)
+
+test('a chain gets a new version once, when all servers and the manager have it', () => {
+  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: whole })).toEqual([{ ...raised, epoch: 5 }])
+  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: raised })).toEqual([])
+  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: whole }, OLD)).toEqual([])
+})
+
+test.each<[string, ViewSketch]>([
+  ['a member is old', { servers: servers(NEW, NEW, OLD), chain: whole }],
+  ['a spare is old', { servers: servers(NEW, NEW, NEW, OLD), chain: whole }],
+  ['a member is away', { servers: servers(NEW, NEW), chain: config(4, 'n1 n2') }],
+  ['the manager is new', { servers: servers(NEW, NEW, NEW), chain: whole, electedAtMs: 100_000 }],
+])('a chain keeps its version while %s', (_, sketch) => {
+  expect(proposed(sketch)).toEqual([])
+})
+
+test('an older server does not join a chain that uses the new version, and the version does not fall', () => {
+  const chain = { ...config(4, 'n1 n2'), protocolVersion: NEW }
+  expect(next({ servers: servers(NEW, NEW, OLD), chain })).toMatch(/^nothing: .*upgrade n3/)
+  expect(proposed({ servers: servers(NEW, NEW, OLD, NEW), chain })).toMatchObject([
+    { joining: { server: 'n4' }, protocolVersion: NEW },
+  ])
+})
