@@ -32,7 +32,7 @@ import { checkKeyBytes, slotOfCommand } from './transaction.ts'
 
 type Failed = (error: Error) => void
 
-/** A key, and its place in the caller's list. */
+/** A key, and its position in the caller's list. */
 interface KeyAt {
   readonly key: Key
   readonly index: number

@@ -24,7 +24,7 @@ export class ChangeFeed {
   #feeds: ChainFeed[] = []
   readonly #ports: ChainFeedPorts
   readonly #snapshot: boolean
-  #turn = 0
+  #nextFeed = 0
   #error: unknown = null
   #closed = false
   #wakers: (() => void)[] = []
@@ -105,7 +105,7 @@ export class ChangeFeed {
   /** Takes a change that has been read already. Chains alternate, so that a busy one silences no other. */
   take(): FeedItem | null {
     for (let i = 0; i < this.#feeds.length; i++) {
-      const item = this.#feeds[this.#turn++ % this.#feeds.length]?.take() ?? null
+      const item = this.#feeds[this.#nextFeed++ % this.#feeds.length]?.take() ?? null
       if (item !== null) return item
     }
     return null

@@ -45,7 +45,7 @@ export interface ConnectOptions {
    * `servername`. Default: no TLS.
    */
   readonly tls?: TlsSource
-  /** Which replica answers a read. Default: `spread`, all in turn. */
+  /** Which replica answers a read. Default: `spread`, round-robin. */
   readonly readPolicy?: ReadPolicy
   /** This machine's failure domain, for `readPolicy: 'nearest'`. */
   readonly zone?: string

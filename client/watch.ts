@@ -96,7 +96,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * Resolves once the watch has a place in every chain: whatever is written from then on will be shown.
+   * Resolves once the watch has a position in every chain: whatever is written from then on will be shown.
    *
    * @example
    * const watch = client.watch('user:')

@@ -20,7 +20,7 @@ export interface Grant {
   readonly prefix: Key
 }
 
-/** A user who has proved who he is, or anybody if no proof is asked for. */
+/** An authenticated user, or anybody if no proof is asked for. */
 export interface Principal {
   readonly name: string
   /** Whether it is a server of the cluster. Only servers are heard as members of a chain. */
@@ -67,7 +67,7 @@ export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean 
 export const isAdmin = (principal: Principal): boolean => mayOver(principal, 'admin', asKey(''))
 
 /**
- * Returns why a principal may not send this message; null: he may. Everybody who got in may ask for the map
+ * Returns why a principal may not send this message; null: it may. Everybody who got in may ask for the map
  * and the status.
  */
 export function refusalOf(principal: Principal, message: ClientMessage): string | null {

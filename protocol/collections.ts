@@ -100,7 +100,7 @@ export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const sa
   CollectionType,
   string
 >
-/** The place of a member, and then its name, follow the letter. In a list, the member's number does. */
+/** The position of a member, and then its name, follow the letter. In a list, the member's number does. */
 export const PLACE_BYTES = 4
 
 /** A part as its key tells it. */

@@ -31,7 +31,7 @@ export const ERRORS = {
   INCOMPATIBLE_VERSION: { outcome: 'definite', retry: 'never' },
   /** The credentials are wrong or missing. */
   UNAUTHENTICATED: { outcome: 'definite', retry: 'never' },
-  /** This user may not do what he asked for. */
+  /** This user has no right to this operation. */
   FORBIDDEN: { outcome: 'definite', retry: 'never' },
   SESSION_EXPIRED: { outcome: 'definite', retry: 'never' },
   TIMEOUT: { outcome: 'indefinite', retry: 'if-idempotent' },

@@ -53,7 +53,7 @@ export const NO_SEQ = asSeq(0)
 /** The epoch before the first configuration. */
 export const NO_EPOCH = asEpoch(0)
 
-/** Identifies a place in the log. `{epoch: 0, seq: 0}` is the place before the first entry. */
+/** Identifies a position in the log. `{epoch: 0, seq: 0}` is the position before the first entry. */
 export interface Position {
   readonly epoch: Epoch
   readonly seq: Seq

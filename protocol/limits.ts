@@ -51,7 +51,7 @@ export const CLIENT_MESSAGES_MAX = 16_384
 export const CHAIN_MESSAGES_MAX = 100_000
 /** Most replies to a client in one payload. */
 export const SERVER_MESSAGES_MAX = 262_144
-/** Most items of all lists in one payload. No turn needs so many, and they cannot fill the memory. */
+/** Most items of all lists in one payload. No iteration needs so many, and they cannot fill the memory. */
 export const PAYLOAD_ITEMS_MAX = 1_048_576
 /** Most list items in a payload of a client, which is decoded in one piece. The largest command has fewer. */
 export const CLIENT_ITEMS_MAX = 65_536

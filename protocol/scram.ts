@@ -39,7 +39,7 @@ export interface UserDirectory {
   find(name: string): (ScramRecord & { readonly principal: Principal }) | null
   /** False: some users are not known yet, so nobody is refused for good. Default: true. */
   isComplete?(): boolean
-  /** Hears when the rights of a principal change. `gone`: his proof is no longer valid. */
+  /** Hears when the rights of a principal change. `gone`: its proof is no longer valid. */
   onChange?(listener: (principal: Principal, change: 'grants' | 'gone') => void): () => void
 }
 
@@ -141,7 +141,7 @@ export class ScramClient {
     const salt = fromBase64(saltText)
     if (salt === null || salt.length === 0) throw malformed('it is no challenge')
     if (!nonce.startsWith(this.#nonce) || nonce.length === this.#nonce.length)
-      throw malformed('it answers another question')
+      throw malformed('it answers another challenge')
     const iterations = Number(count)
     if (iterations < this.#iterationsMin || iterations > ITERATIONS_MAX)
       throw malformed(
@@ -185,10 +185,10 @@ export type Verdict =
 
 /**
  * The listener's side. It answers `onFirst` with a challenge, and decides in `onFinal`. An unknown user gets
- * a challenge like everybody else, and no proof of his is right.
+ * a challenge like everybody else, and no proof is right for it.
  */
 export class ScramServer {
-  readonly #options: Sides & { readonly users: UserDirectory; readonly strangersKey: Uint8Array }
+  readonly #options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
   #user = ''
   #found: ScramRecord | null = null
   #principal: Principal | null = null
@@ -197,10 +197,10 @@ export class ScramServer {
   #wholeNonce = ''
 
   /**
-   * @param options.strangersKey - a key that only the servers of the cluster know. It is the same at all of
+   * @param options.unknownUsersKey - a key that only the servers of the cluster know. It is the same at all of
    * them.
    */
-  constructor(options: Sides & { readonly users: UserDirectory; readonly strangersKey: Uint8Array }) {
+  constructor(options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }) {
     this.#options = options
   }
 
@@ -222,9 +222,9 @@ export class ScramServer {
     this.#user = user
     const found = users.find(user)
     // Make it for everybody, so that the time it takes tells nothing about a name.
-    const stranger = this.#strangersRecord(user)
+    const madeUp = this.#unknownUsersRecord(user)
     this.#principal = found?.principal ?? null
-    this.#found = found ?? stranger
+    this.#found = found ?? madeUp
     this.#firstBare = text.slice(header.length)
     this.#wholeNonce = `${theirs}${nonce ?? toBase64(primitives.random(NONCE_BYTES))}`
     const { salt, iterations } = this.#found
@@ -239,7 +239,7 @@ export class ScramServer {
     const [, final = '', bound, nonce, proofText = ''] = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
     if (found === null || proof?.length !== found.storedKey.length) throw malformed('it is no proof')
-    if (nonce !== this.#wholeNonce) throw malformed('it answers another question')
+    if (nonce !== this.#wholeNonce) throw malformed('it answers another challenge')
     if (bound !== bindingText(binding))
       return { type: 'refused', reason: 'has not seen the hellos that were said here' }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
@@ -255,9 +255,9 @@ export class ScramServer {
    * Makes a record for an unknown name. It is the same each time, so that the name looks like a known one. No
    * key fits it.
    */
-  #strangersRecord(user: string): ScramRecord {
-    const { primitives, strangersKey } = this.#options
-    const drawn = (label: string) => primitives.hmac(strangersKey, utf8(`${label} ${user}`))
+  #unknownUsersRecord(user: string): ScramRecord {
+    const { primitives, unknownUsersKey } = this.#options
+    const drawn = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
     const salt = drawn('salt').slice(0, SALT_BYTES)
     return { salt, iterations: ITERATIONS, storedKey: drawn('stored'), serverKey: drawn('server') }
   }

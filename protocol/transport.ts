@@ -22,7 +22,7 @@ export interface TransportLimits {
 }
 
 /**
- * A frame can hold the largest value (8 MiB) several times, because it carries the messages of a whole turn.
+ * A frame can hold the largest value (8 MiB) several times, because it carries the messages of a whole iteration.
  */
 export const TRANSPORT_LIMITS: TransportLimits = {
   frameBytesMax: 64 * MEBIBYTE,
@@ -36,8 +36,8 @@ export const TRANSPORT_LIMITS: TransportLimits = {
 export interface Transport {
   readonly self: string
   /**
-   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in a
-   * turn of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
+   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in one
+   * iteration of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
    *
    * @returns false, and drops the payload, if the peer is unknown, the payload is too long or the link's
    * queue is full. A full queue also breaks the link, so that a peer never sees a gap without an `onDown`.

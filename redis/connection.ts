@@ -7,7 +7,7 @@ import type { Principal } from '../protocol/access.ts'
 import { remoteText } from '../protocol/address.ts'
 import type { WorkQueue } from '../server/scheduler.ts'
 import type { HeldBytes } from '../transport/held-bytes.ts'
-import { tlsDriverIn } from '../transport/tls-mistakes.ts'
+import { unexpectedTlsIn } from '../transport/tls-mistakes.ts'
 import { ClientState } from './client-state.ts'
 import { type Command, keysOf } from './command.ts'
 import { areaOf } from './databases.ts'
@@ -149,7 +149,7 @@ export class Connection extends ClientState implements RedisSession {
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#broken !== null) return
     this.lastActiveMs = this.listener.ports.timers.nowMs()
-    const mistake = this.lastCommand === 'NULL' ? tlsDriverIn(chunk) : null
+    const mistake = this.lastCommand === 'NULL' ? unexpectedTlsIn(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)

@@ -100,7 +100,7 @@ export class Listener implements ConnectionListener {
     this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
     this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
     this.#places = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
-    const { strangersMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
+    const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
     this.strangers = new Strangers(options.strangers ?? { countMax, timeoutMs }, this.ports.timers)
     this.store = options.store
     this.topology = new Topology(options.store)

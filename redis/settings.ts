@@ -12,7 +12,7 @@ export const LIMITS = {
   /** One address cannot take all connections. */
   connectionsPerAddressMax: 5_000,
   /** Connections that have not logged in yet. One more closes the oldest of them. */
-  strangersMax: 1_000,
+  unauthenticatedMax: 1_000,
   /** Time from connecting to a successful login. */
   loginTimeoutMs: 10_000,
   bulkBytesMax: VALUE_BYTES_MAX,

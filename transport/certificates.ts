@@ -39,7 +39,7 @@ export class Certificates {
     this.users = users
   }
 
-  /** @returns who has dialled, or a text that says why this cluster does not know him. */
+  /** @returns who has dialled, or a text that says why this cluster does not know the caller. */
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
     if (subject === null) return 'has shown no certificate'

@@ -60,10 +60,10 @@ export class DiallerProof {
       return this.#events.onProved()
     }
     if (this.#waitsFor === 'key') throw new FrameError('says more than it was asked')
-    const question = this.#scram.onChallenge(text)
+    const challenge = this.#scram.onChallenge(text)
     this.#waitsFor = 'key'
     // No input from the network can make this fail. If it fails, that is a bug, which ends the process.
-    void this.#prover.salted(question).then((salted) => {
+    void this.#prover.salted(challenge).then((salted) => {
       this.#waitsFor = 'verdict'
       this.#connection.sendProof(this.#scram.proof(salted))
     })

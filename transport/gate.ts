@@ -15,7 +15,7 @@ import type { TcpConnection } from './tcp-connection.ts'
 export interface GateOptions {
   readonly users: UserDirectory
   /** Unknown names get salts that are made with this key. It is the same at all servers of a cluster. */
-  readonly strangersKey: Uint8Array
+  readonly unknownUsersKey: Uint8Array
   /** A wrong proof is answered after this long. Default: 1000. */
   readonly refusalMs?: number
 }
@@ -44,14 +44,14 @@ export class Gate {
     this.#options = options
   }
 
-  /** Begins to ask somebody who has sent his hello. */
+  /** Begins to ask a peer that has sent its hello. */
   ask(call: GateCall): GateVisit {
     return new GateVisit(this, call)
   }
 
   server({ hellos }: GateCall): ScramServer {
-    const { users, strangersKey } = this.#options
-    return new ScramServer({ primitives: NODE_SCRAM, users, strangersKey, binding: bindingOf(hellos) })
+    const { users, unknownUsersKey } = this.#options
+    return new ScramServer({ primitives: NODE_SCRAM, users, unknownUsersKey, binding: bindingOf(hellos) })
   }
 
   /** False: some users are not known yet, so a proof that is wrong now may be right soon. */
@@ -93,7 +93,7 @@ export class GateVisit {
   }
 
   /**
-   * @returns the sender once he has proved who he is; `welcome` tells him.
+   * @returns the sender once it has proved who it is; `welcome` tells it so.
    * @throws {FrameError} the frame is no part of a proof.
    */
   onFrame(payload: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
@@ -106,7 +106,7 @@ export class GateVisit {
 
   #onText(text: string): ReturnType<GateVisit['onFrame']> {
     const { connection } = this.#call
-    if (this.#waitsFor === 'nothing') return null // he has already been wrong
+    if (this.#waitsFor === 'nothing') return null // its proof was already wrong
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
       this.#wasComplete = this.#gate.isComplete

@@ -6,7 +6,7 @@ import { contextOf, identityCheck } from './dial-socket.ts'
 import { tlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions } from './tls-options.ts'
 
-interface HttpQuestion extends Address {
+interface HttpRequest extends Address {
   readonly path: string
   /** The `Authorization` header; null: none is sent. */
   readonly authorization: string | null
@@ -19,7 +19,7 @@ interface HttpQuestion extends Address {
  * `httpFailureText`.
  */
 export function httpGet(
-  { tls, authorization, ...where }: HttpQuestion,
+  { tls, authorization, ...where }: HttpRequest,
   onResponse: (response: IncomingMessage) => void,
 ): ClientRequest {
   const headers = authorization === null ? {} : { authorization }

@@ -14,8 +14,8 @@ import { TcpConnection } from './tcp-connection.ts'
 interface InboundEvents {
   /** Returns why a connection with this hello must be refused; null: it may go on. */
   refusalOf(hello: Hello): string | null
-  /** Returns why the sender may not use this name, now that it is known who he is; null: he may. */
-  refusalOfGuest(inbound: Inbound): string | null
+  /** Returns why the sender may not use this name, now that it is known who it is; null: it may. */
+  refusalOfPrincipal(inbound: Inbound): string | null
   /** The connection was accepted, and payloads may follow. */
   onEntered(inbound: Inbound): void
   onProtocolError(reason: string): void
@@ -33,7 +33,7 @@ interface InboundOptions {
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
   readonly held: HeldBytes
-  /** Null: nobody has to prove who he is. */
+  /** Null: nobody has to authenticate. */
   readonly gate: Gate | null
   /** Recognises clients by their certificates where there is no gate. Null: everybody is let in. */
   readonly certificates: Certificates | null
@@ -122,7 +122,7 @@ export class Inbound {
   #enter(principal: Principal, welcome: () => void = () => {}): void {
     this.#principal = principal
     const { events } = this.#options
-    const refusal = events.refusalOfGuest(this)
+    const refusal = events.refusalOfPrincipal(this)
     if (refusal !== null) return this.connection.refuse(refusal)
     this.#visit = null
     welcome()

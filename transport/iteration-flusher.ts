@@ -1,4 +1,4 @@
-/** Something that queues during a turn and writes at its end. */
+/** Something that queues during an iteration of the event loop and writes at its end. */
 interface Flushable {
   flush(): void
 }

@@ -33,7 +33,7 @@ export class Prover {
    */
   readonly iterationsMin: number
   readonly #password: string
-  #known: { readonly question: string; readonly salted: Promise<Uint8Array> } | null = null
+  #known: { readonly challenge: string; readonly salted: Promise<Uint8Array> } | null = null
 
   constructor({ user, password }: Credentials) {
     this.user = user
@@ -42,9 +42,9 @@ export class Prover {
   }
 
   salted({ salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
-    const question = `${iterations} ${Buffer.from(salt).toString('base64')}`
-    if (this.#known?.question !== question)
-      this.#known = { question, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }
+    const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
+    if (this.#known?.challenge !== challenge)
+      this.#known = { challenge, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }
     return this.#known.salted
   }
 

@@ -37,7 +37,7 @@ export function createSocketServer(options: SocketServerOptions): Server {
   })
 }
 
-/** Closes only handshakes. The owner closes the connections that he knows. */
+/** Closes only handshakes. The owner closes the connections that it knows. */
 class SocketServer extends Server {
   readonly #handshakes: Handshakes | null
 

@@ -14,7 +14,7 @@ import {
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
 import type { IterationFlusher } from './iteration-flusher.ts'
-import { tlsDriverIn, tlsFailureText } from './tls-mistakes.ts'
+import { tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
 
 /**
  * Payloads up to this size are copied into one buffer, which is cheaper than one more element of a vectored
@@ -33,7 +33,7 @@ const REFUSE_GRACE_MS = 500
 const FRAME_TIMEOUT_MS = 60_000
 
 /**
- * After reading this many bytes of one connection, others and the timers have their turn. Node.js reads two
+ * After reading this many bytes of one connection, we let other connections and the timers run. Node.js reads two
  * megabytes without a break. That can be tens of thousands of small entries, and a server that catches up
  * would miss its own heartbeats.
  */
@@ -311,7 +311,7 @@ export class TcpConnection {
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#hello === null ? tlsDriverIn(chunk) : null) ?? error.message)
+      this.refuse((this.#hello === null ? unexpectedTlsIn(chunk) : null) ?? error.message)
     }
   }
 

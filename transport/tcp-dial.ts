@@ -12,7 +12,7 @@ import { DiallerProof } from './dialler-proof.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { type Credentials, Prover } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import { isTlsRefusal, tlsDriverIn, tlsFailureText } from './tls-mistakes.ts'
+import { isTlsRefusal, tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
@@ -240,7 +240,7 @@ class TcpLink {
         events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
-      const mistake = tlsDriverIn(chunk)
+      const mistake = unexpectedTlsIn(chunk)
       if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {

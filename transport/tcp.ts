@@ -24,7 +24,7 @@ export interface TcpListenOptions extends TcpOptions {
   /** A frame must end this long after it began. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * Further connections are refused. If everybody must prove who he is, members do not count, and a user may
+   * Further connections are refused. If everybody must authenticate, members do not count, and a user may
    * have half of what the others leave. Default: 10,000.
    */
   readonly connectionsMax?: number
@@ -33,7 +33,7 @@ export interface TcpListenOptions extends TcpOptions {
   /**
    * Number of connections without a name or proof so far. For one more, the oldest is cut off. Default: 1000.
    */
-  readonly strangersMax?: number
+  readonly unauthenticatedMax?: number
   /**
    * Memory that all accepted connections may hold together, for incomplete and for unread payloads. Above it,
    * the connection that holds most is cut off. Default: 256 MiB.
@@ -55,7 +55,7 @@ export interface ListeningTransport extends Transport {
 
 const HELLO_TIMEOUT_MS = 5000
 const CONNECTIONS_MAX = 10_000
-const STRANGERS_MAX = 1000
+const UNAUTHENTICATED_MAX = 1000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
 const TOO_MANY = 'its address has too many connections'
 
@@ -71,10 +71,10 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
   readonly #forgetChanges: () => void
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, Inbound>()
-  readonly #strangers = new Set<Inbound>()
+  readonly #unauthenticated = new Set<Inbound>()
   readonly #addresses: AddressCounts
   readonly #users: UserShares
-  /** Whether everybody must show who he is. */
+  /** Whether everybody must authenticate. */
   readonly #asks: boolean
   readonly #held: HeldBytes
 
@@ -85,8 +85,8 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#asks = gate !== undefined || (certificates ?? null) !== null
     this.#server = createSocketServer({
       tls: secure,
-      // If everybody must show who he is, unproved connections have their own bound, and users are counted
-      // once they are in. So neither can take the places of members.
+      // If everybody must authenticate, unproved connections have their own bound, and users are counted
+      // once they are in. So neither can take the connection slots of members.
       admits: (socket) => this.#asks || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
@@ -149,7 +149,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     const remote = remoteText(socket)
     const { cluster, events, frameTimeoutMs, helloTimeoutMs = HELLO_TIMEOUT_MS } = this.#options
     const { certificates = null } = this.#options
-    const inbound = new Inbound({
+    const accepted = new Inbound({
       socket,
       self: this.self,
       cluster,
@@ -164,15 +164,18 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
       receiver: events,
       events: {
         refusalOf: (hello) => this.#refusalOf(hello),
-        refusalOfGuest: (guest) => this.#refusalOfGuest(guest),
-        onEntered: (guest) => this.#onEntered(guest),
+        refusalOfPrincipal: (inbound) => this.#refusalOfPrincipal(inbound),
+        onEntered: (inbound) => this.#onEntered(inbound),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
-        onClosed: (guest, reason) => this.#onClosed(guest, reason),
+        onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
       },
     })
-    this.#strangers.add(inbound)
-    const [oldest] = this.#strangers
-    if (this.#strangers.size > (this.#options.strangersMax ?? STRANGERS_MAX) && oldest !== undefined)
+    this.#unauthenticated.add(accepted)
+    const [oldest] = this.#unauthenticated
+    if (
+      this.#unauthenticated.size > (this.#options.unauthenticatedMax ?? UNAUTHENTICATED_MAX) &&
+      oldest !== undefined
+    )
       oldest.connection.refuse('too many connections have not told who they are')
   }
 
@@ -186,7 +189,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
   }
 
   /** Keeps users from taking the name of a server, or of another client that is connected. */
-  #refusalOfGuest({ peer, listens, principal, socket }: Inbound): string | null {
+  #refusalOfPrincipal({ peer, listens, principal, socket }: Inbound): string | null {
     if (principal.member) return null
     if (listens || this.links.has(peer))
       return `user "${principal.name}" comes in the name of a server: only the servers of the cluster may`
@@ -204,7 +207,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
   #onEntered(inbound: Inbound): void {
     const { peer } = inbound
     const { events } = this.#options
-    this.#strangers.delete(inbound)
+    this.#unauthenticated.delete(inbound)
     const older = this.#inbound.get(peer)
     if (older !== undefined) {
       // Data that the older connection still holds must not arrive after those of the newer one.
@@ -223,7 +226,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
   }
 
   #onClosed(inbound: Inbound, reason: string): void {
-    this.#strangers.delete(inbound)
+    this.#unauthenticated.delete(inbound)
     const { peer } = inbound
     if (this.closed || this.#inbound.get(peer) !== inbound) return
     this.#inbound.delete(peer)
@@ -234,7 +237,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.closed = true
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     this.#forgetChanges()
-    for (const { connection } of this.#strangers) connection.drop()
+    for (const { connection } of this.#unauthenticated) connection.drop()
     const inbound = [...this.#inbound.values()]
     this.#inbound.clear()
     await Promise.all(inbound.map(({ connection }) => connection.close(CLOSE_GRACE_MS)))

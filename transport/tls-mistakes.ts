@@ -14,7 +14,7 @@ const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1
  * Reads the first bytes of a connection without TLS. @returns null if the other side does not speak TLS
  * either.
  */
-export function tlsDriverIn(firstChunk: Uint8Array): string | null {
+export function unexpectedTlsIn(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
     return 'it speaks TLS, and here nobody does: --tls-cert and --tls-key would'
   if (begins(firstChunk, ALERT)) return 'the server speaks TLS: give --tls-ca (in programs `tls`)'

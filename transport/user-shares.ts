@@ -16,7 +16,7 @@ export class UserShares {
 
   /**
    * Counts `amount` for this owner (see `ownerOf`) until `leave`. @returns false, and counts nothing, if that
-   * exceeds his share.
+   * exceeds its share.
    */
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0

@@ -180,7 +180,7 @@ export interface CoordinatorClient {
   /**
    * Carries out all steps or none.
    *
-   * @throws {CoordinatorError} with the code of the step that failed and its place in `index`.
+   * @throws {CoordinatorError} with the code of the step that failed and its position in `index`.
    */
   multi(steps: readonly MultiStep[]): Promise<readonly MultiStepResult[]>
 

@@ -1,6 +1,6 @@
 import type { Address } from '../../protocol/transport.ts'
 import { connectedEvent, dialSocket } from '../../transport/dial-socket.ts'
-import { tlsDriverIn, tlsFailureText } from '../../transport/tls-mistakes.ts'
+import { tlsFailureText, unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { endWithBug } from '../node-bug.ts'
 import { nodeTimers } from '../node-timers.ts'
@@ -22,7 +22,7 @@ function dial(address: Address, tls: TlsSource | null, events: LinkEvents): Link
   let reason = 'the member closed the connection'
   let isFirst = true
   socket.on('data', (chunk) => {
-    const mistake = isFirst ? tlsDriverIn(chunk) : null
+    const mistake = isFirst ? unexpectedTlsIn(chunk) : null
     isFirst = false
     if (mistake === null) return events.onData(chunk)
     reason = mistake
@@ -33,7 +33,7 @@ function dial(address: Address, tls: TlsSource | null, events: LinkEvents): Link
   })
   socket.on('close', () => events.onClose(reason))
   return {
-    /** Sends everything that is written in one turn together. */
+    /** Sends everything that is written in one iteration of the event loop together. */
     write(bytes) {
       if (!corked) {
         corked = true

@@ -213,7 +213,7 @@ export class CoordinatorSession {
         password: this.#password,
         readOnly: false,
       },
-      // Show identities at once: if strangers have taken all places, the member only answers the cluster's
+      // Show identities at once: if unauthenticated clients fill all connection slots, the member only answers the cluster's
       // own processes.
       introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
       events: {
@@ -226,7 +226,7 @@ export class CoordinatorSession {
   }
 
   /**
-   * Time for opening a connection. Every member has its turn within one session timeout. But the ensemble has
+   * Time for opening a connection. Every member is tried within one session timeout. But the ensemble has
    * to write to open a session, which may take longer in a slow network. So the time doubles after each round
    * in vain, up to the whole timeout.
    */

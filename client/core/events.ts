@@ -15,9 +15,9 @@ import type { Address } from '../../protocol/transport.ts'
 
 /**
  * Which replica a read goes to.
- * `spread`: all in turn; while many requests are on the way, each for 20 ms.
+ * `spread`: round-robin; while many requests are on the way, each for 20 ms.
  * `nearest`: the one that answers fastest, of the own zone if it has any.
- * `head`: the one that takes the writes, which saves a quorum's followers their question to the leader.
+ * `head`: the one that takes the writes, which saves a quorum's followers their request to the leader.
  * `tail`: plain chain replication. `no-tail`: all but the tail, which then only answers version queries
  * and commits writes (CRAQ §2.3).
  */

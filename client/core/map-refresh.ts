@@ -58,7 +58,7 @@ function choosePeer(state: ClientState): string | null {
   const well = routing.servers.filter((server) => !health.isSuspect(server))
   const isHopeful = well.length > 0 && state.mapFailures < routing.servers.length
   const peers = isHopeful ? well : [...routing.servers, ...bootstrap]
-  return peers[state.mapTurn++ % peers.length] ?? null
+  return peers[state.mapCursor++ % peers.length] ?? null
 }
 
 /** Asks the next server, because the last one cannot answer. */

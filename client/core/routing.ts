@@ -37,8 +37,8 @@ export class Routing {
   readonly #chains = new Map<ChainId, ChainRoute>()
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
   readonly #addresses = new Map<ServerId, Address & { readonly zone: string }>()
-  #turn: number
-  #turnedAtMs = Number.NEGATIVE_INFINITY
+  #cursor: number
+  #movedOnAtMs = Number.NEGATIVE_INFINITY
   #stays = false
   /** The cluster of the first map, unless it was given. Maps of other clusters are ignored. */
   clusterId: string | null
@@ -53,7 +53,7 @@ export class Routing {
     this.#zone = options.zone
     this.#rng = options.rng
     // Clients that start together must not all begin at the head.
-    this.#turn = Math.floor(options.rng.next() * 1_000)
+    this.#cursor = Math.floor(options.rng.next() * 1_000)
   }
 
   get known(): boolean {
@@ -113,7 +113,7 @@ export class Routing {
     )
     for (const config of newer) this.#chains.set(config.chain, this.#routeOf(config))
     if (newer.length > 0) this.#fillSlots()
-    this.#forgetStrangers(map, setAddress)
+    this.#forgetUnknownServers(map, setAddress)
     return newer.map((config) => config.chain)
   }
 
@@ -130,7 +130,7 @@ export class Routing {
   /**
    * Forgets servers that the map does not know, except members of a chain: the map may be older than ours.
    */
-  #forgetStrangers(map: ClusterMap, setAddress: SetAddress): void {
+  #forgetUnknownServers(map: ClusterMap, setAddress: SetAddress): void {
     const members = new Set(
       [...this.#chains.values()].flatMap(({ config }) => config.members.map((m) => m.server)),
     )
@@ -179,8 +179,8 @@ export class Routing {
 
   /** Decides whether the next read goes to the same replica as the last one. */
   nextRead({ nowMs, outstandingCount }: { readonly nowMs: number; readonly outstandingCount: number }): void {
-    this.#stays = outstandingCount >= STAY_OUTSTANDING_MIN && nowMs - this.#turnedAtMs < STAY_MS
-    if (!this.#stays) this.#turnedAtMs = nowMs
+    this.#stays = outstandingCount >= STAY_OUTSTANDING_MIN && nowMs - this.#movedOnAtMs < STAY_MS
+    if (!this.#stays) this.#movedOnAtMs = nowMs
   }
 
   /**
@@ -193,19 +193,22 @@ export class Routing {
     const first =
       policy === 'nearest'
         ? this.#fastest(candidates, health, avoid)
-        : this.#inTurn(candidates, health, avoid)
+        : this.#roundRobin(candidates, health, avoid)
     if (first !== null) return first
     // A policy narrows the choice while all is well. It is no reason to fail a read that another replica
     // could answer.
     const others = policy === 'tail' ? candidates : route.readers.spread
     return (
-      this.#inTurn(others, health, avoid) ?? others.find((server) => server !== avoid) ?? others[0] ?? null
+      this.#roundRobin(others, health, avoid) ??
+      others.find((server) => server !== avoid) ??
+      others[0] ??
+      null
     )
   }
 
-  #inTurn(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
+  #roundRobin(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
     const count = candidates.length
-    const start = this.#stays ? this.#turn - 1 : this.#turn++
+    const start = this.#stays ? this.#cursor - 1 : this.#cursor++
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
       if (server !== undefined && server !== avoid && !health.isSuspect(server)) return server
@@ -214,7 +217,8 @@ export class Routing {
   }
 
   #fastest(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
-    if (candidates.length > 1 && this.#rng.next() < EXPLORE) return this.#inTurn(candidates, health, avoid)
+    if (candidates.length > 1 && this.#rng.next() < EXPLORE)
+      return this.#roundRobin(candidates, health, avoid)
     let best: ServerId | null = null
     for (const server of candidates) {
       if (server === avoid || health.isSuspect(server)) continue

@@ -76,7 +76,7 @@ export interface ClientState {
   readonly routing: Routing
   readonly health: Health
   /** Servers that now belong to another cluster, as they have said. */
-  readonly strangers: Set<string>
+  readonly inOtherCluster: Set<string>
   readonly sessions: Map<ChainId, ChainSession<Request>>
   /** Requests by the number of each try that may still be answered. */
   readonly calls: ShortLivedMap<number, Request>
@@ -104,7 +104,7 @@ export interface ClientState {
   mapFrom: string | null
   /** Requests for a map that have failed in a row. */
   mapFailures: number
-  mapTurn: number
+  mapCursor: number
   closed: boolean
 }
 
@@ -130,7 +130,7 @@ export function createClientState(options: ClientOptions): ClientState {
     bootstrap,
     routing: new Routing({ zone, rng, clusterId: options.clusterId ?? null }),
     health: new Health(limits.suspectMs),
-    strangers: new Set(),
+    inOtherCluster: new Set(),
     sessions: new Map(),
     calls: new ShortLivedMap(),
     waiting: new Set(),
@@ -151,7 +151,7 @@ export function createClientState(options: ClientOptions): ClientState {
     mapFrom: null,
     mapFailures: 0,
     // Clients that start together must not all ask the same server.
-    mapTurn: Math.floor(rng.next() * bootstrap.length),
+    mapCursor: Math.floor(rng.next() * bootstrap.length),
     closed: false,
   }
 }

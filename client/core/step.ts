@@ -97,7 +97,7 @@ function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): 
 }
 
 function onMessage(state: ClientState, from: string, message: ServerMessage, out: ClientOutbox): void {
-  if (state.strangers.size > 0) state.strangers.delete(from)
+  if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(from)
   switch (message.type) {
     case 'read-reply':
       onResult(state, from, message.call, message.result, out)
@@ -120,7 +120,7 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
       break
     case 'failed':
       if (message.failure.code === 'OTHER_CLUSTER') {
-        state.strangers.add(from)
+        state.inOtherCluster.add(from)
         state.health.suspect(from)
       } else state.health.heard(from)
       if (message.map !== null) onMap(state, message.map, out)
@@ -236,7 +236,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
 
 /** The address now belongs to another cluster. The other servers may still be ours. */
 function onOtherCluster(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
-  if (state.routing.servers.every((server) => state.strangers.has(server)))
+  if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
     return fail(state, request, failure, out)
   retryElsewhere(state, request, out)
 }

@@ -1,5 +1,5 @@
 /**
- * The ephemeral znode that holds a lock, an office or a place in a line. The session may end here or at the
+ * The ephemeral znode that holds a lock, an office or a position in a queue. The session may end here or at the
  * servers first, see `HeldZnode.signal`.
  */
 
@@ -124,10 +124,10 @@ export class HeldZnode implements AsyncDisposable {
 }
 
 /**
- * Waits in a line until it is our turn.
+ * Waits in a queue until no znode before ours blocks it.
  *
- * @param options.blockedBy - finds the name that has to go first, among the names in order; null if it is our
- * turn.
+ * @param options.blockedBy - finds the name that has to go first, among the names in order; null if there is
+ * none.
  */
 export async function standInLine(
   client: CoordinatorClient,
@@ -139,7 +139,7 @@ export async function standInLine(
   } & HoldOptions,
 ): Promise<HeldZnode> {
   const { parent, label, data = null, blockedBy, signal } = options
-  const turn = async (path: string): Promise<HeldZnode> => {
+  const waitInQueue = async (path: string): Promise<HeldZnode> => {
     const own = path.slice(parent.length + 1)
     for (;;) {
       const line = inOrder(await persistently(() => client.getChildren(parent), signal))
@@ -149,7 +149,12 @@ export async function standInLine(
       await untilGone(client, `${parent}/${before}`, options)
     }
   }
-  return withOwnZnode(client, sequentialZnode(client, { parent, label, data, ephemeral: true }), turn, signal)
+  return withOwnZnode(
+    client,
+    sequentialZnode(client, { parent, label, data, ephemeral: true }),
+    waitInQueue,
+    signal,
+  )
 }
 
 /** The name just before our own. */

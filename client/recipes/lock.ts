@@ -6,7 +6,7 @@ import { findByData, withOwnZnode } from './own-znode.ts'
 import { untilGone } from './persistence.ts'
 
 /**
- * Takes a lock; waits for its turn, first come first served (ZooKeeper §2.4, *Simple Locks without Herd
+ * Takes a lock; waits for it, first come first served (ZooKeeper §2.4, *Simple Locks without Herd
  * Effect*).
  * Each waiter watches only the one before it, so the end of one wakes one. At most one client holds the lock
  * *as the coordinator sees it*. A holder that was asleep may not have noticed that it lost it: give `token`

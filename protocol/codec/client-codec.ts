@@ -94,7 +94,7 @@ const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
 const NO_SESSION = 0
 
 /**
- * Encodes the messages of a turn for one server into as many payloads as it needs. `encodePayloads` explains
+ * Encodes the messages of an iteration for one server into as many payloads as it needs. `encodePayloads` explains
  * `cluster`.
  */
 export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
@@ -115,7 +115,7 @@ export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
   return readClientMessages(reader)
 }
 
-/** Encodes the replies of a turn for one client into as many payloads as it needs. */
+/** Encodes the replies of an iteration for one client into as many payloads as it needs. */
 export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
   encodePayloads(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
 

@@ -140,7 +140,7 @@ export const SET_ACL_REQUEST = record('SetAclRequest', [
   ['acl', vectorOf(ACL)],
   ['version', 'int'],
 ])
-/** `ttlMs` has the full 64 bits, so that the server can judge any value. */
+/** `ttlMs` has the full 64 bits, so that the server can check any value. */
 export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],

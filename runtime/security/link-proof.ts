@@ -8,7 +8,7 @@ import type { Logger } from '../logger.ts'
 
 interface LinkSecret {
   readonly linkKey: Uint8Array
-  readonly strangersKey: Uint8Array
+  readonly unknownUsersKey: Uint8Array
 }
 
 export interface LinkProof {
@@ -44,7 +44,7 @@ export function linkProof(secret: LinkSecret, users: UserDirectory | null): Link
     isComplete: () => users?.isComplete?.() ?? true,
     onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
   }
-  return { credentials, gate: { users: directory, strangersKey: secret.strangersKey } }
+  return { credentials, gate: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
 }
 
 /** Warns that the broker decides about access if it carries the links. */

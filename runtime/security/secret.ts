@@ -20,7 +20,7 @@ export class ClusterSecret {
    * Key for the salts of unknown names. All servers have the same, so that comparing two of them does not
    * reveal which names exist.
    */
-  readonly strangersKey: Uint8Array
+  readonly unknownUsersKey: Uint8Array
   /** Password of the digest user `catenary` at the coordinators. */
   readonly coordinatorPassword: string
   /**
@@ -32,7 +32,7 @@ export class ClusterSecret {
   constructor(secret: Uint8Array) {
     const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
     this.linkKey = derived('link')
-    this.strangersKey = derived('strangers')
+    this.unknownUsersKey = derived('strangers')
     this.coordinatorPassword = derived('coordinator').toString('base64url')
     this.httpPassword = derived('http').toString('base64url')
   }

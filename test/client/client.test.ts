@@ -379,8 +379,8 @@ describe('failures', () => {
     const { connect, network } = world()
     const client = await connect()
     await client.put('k', 'v')
-    const stranger = network.open('n3', {
-      onPayload: (from) => void stranger.send(from, Uint8Array.of(1, 2, 3)),
+    const garbler = network.open('n3', {
+      onPayload: (from) => void garbler.send(from, Uint8Array.of(1, 2, 3)),
       onDown: () => {},
     })
     for (let i = 0; i < 6; i++) expect((await client.get('k'))?.text()).toBe('v')

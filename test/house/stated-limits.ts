@@ -46,7 +46,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'first packet | {GREETING_MS} s',
       'with a secret after {TRIAL_MS} s',
     ],
-    'coordinator/zookeeper/places.ts': ['of all addresses | {STRANGERS_MAX},'],
+    'coordinator/zookeeper/places.ts': ['of all addresses | {UNAUTHENTICATED_MAX},'],
   },
   'docs/ERRORS.md': {
     'chain/limits.ts': ['for one session ({sessionResultsMax}', 'slower than {retainedBytesMax} MiB'],
@@ -98,7 +98,10 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
     'server/clients/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
-    'transport/tcp.ts': ['The hello has {HELLO_TIMEOUT_MS} seconds', 'there are at most {STRANGERS_MAX}.'],
+    'transport/tcp.ts': [
+      'The hello has {HELLO_TIMEOUT_MS} seconds',
+      'there are at most {UNAUTHENTICATED_MAX}.',
+    ],
   },
   'docs/REDIS.md': {
     'chain/limits.ts': ['changes at most {writesPerEntryMax} items'],
@@ -151,7 +154,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'at most {STRANGERS_ARGUMENTS_MAX} arguments of {STRANGERS_BULK_BYTES_MAX} KiB',
     ],
     'redis/settings.ts': [
-      'has {loginTimeoutMs} s for its login. {strangersMax} may be',
+      'has {loginTimeoutMs} s for its login. {unauthenticatedMax} may be',
       'connections` | {connectionsPerAddressMax} |',
       'closed at {outputBytesMax} MiB of messages',
     ],

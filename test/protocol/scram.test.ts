@@ -16,7 +16,7 @@ import { NODE_SCRAM as primitives } from '../../transport/node-scram.ts'
 
 const derive = (password: string, salt: Uint8Array, iterations: number) =>
   pbkdf2Sync(password, salt, iterations, 32, 'sha256')
-const strangersKey = new Uint8Array(32).fill(7)
+const unknownUsersKey = new Uint8Array(32).fill(7)
 
 /** RFC 7677 §3. */
 const RFC = {
@@ -51,7 +51,7 @@ interface Story {
 function prove({ user = 'user', password = 'pencil', seen, ...more }: Story = {}) {
   const { client: near, server: far } = seen ?? { client: hellos, server: hellos }
   const client = new ScramClient({ primitives, user, binding: near })
-  const server = new ScramServer({ primitives, users: more.users ?? users, strangersKey, binding: far })
+  const server = new ScramServer({ primitives, users: more.users ?? users, unknownUsersKey, binding: far })
   const { salt, iterations } = client.onChallenge(server.onFirst(client.first))
   const proof = client.proof(derive(password, salt, iterations))
   return { client, server, proof, verdict: () => server.onFinal(proof) }
@@ -61,7 +61,7 @@ describe('SCRAM-SHA-256', () => {
   test('the exchange of RFC 7677 §3, word for word', () => {
     const client = new ScramClient({ primitives, binding: null, nonce: RFC.clientNonce, user: 'user' })
     const nonce = RFC.serverNonce
-    const server = new ScramServer({ primitives, binding: null, nonce, users, strangersKey })
+    const server = new ScramServer({ primitives, binding: null, nonce, users, unknownUsersKey })
     expect(client.first).toBe(RFC.first)
     expect(server.onFirst(client.first)).toBe(RFC.challenge)
     const { salt, iterations } = client.onChallenge(RFC.challenge)
@@ -87,7 +87,7 @@ describe('SCRAM-SHA-256', () => {
   test('a name that nobody has gets the same salt each time, another than the next name, and as many iterations as a new user', () => {
     const ask = (user: string) => {
       const client = new ScramClient({ primitives, user, binding: hellos })
-      const server = new ScramServer({ primitives, users, strangersKey, binding: hellos })
+      const server = new ScramServer({ primitives, users, unknownUsersKey, binding: hellos })
       return client.onChallenge(server.onFirst(client.first))
     }
     expect(ask('nobody')).toEqual(ask('nobody'))
@@ -115,7 +115,7 @@ describe('SCRAM-SHA-256', () => {
   test('what was said in another exchange proves nothing in this one', () => {
     const before = prove()
     expect(before.verdict().type).toBe('proved')
-    expect(() => prove().server.onFinal(before.proof)).toThrow(/answers another question/)
+    expect(() => prove().server.onFinal(before.proof)).toThrow(/answers another challenge/)
   })
 
   test('an impostor without the record cannot give a verdict', () => {
@@ -140,12 +140,12 @@ describe('SCRAM-SHA-256', () => {
     expect(prove({ user: odd, users: directory(odd, 'pencil') }).verdict().type).toBe('proved')
   })
 
-  test('whatever a stranger says instead, it is refused as such', () => {
+  test('whatever an unauthenticated client says instead, it is refused as such', () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (first, final) => {
         const { server } = prove()
         expect(() => server.onFinal(final)).toThrow(ScramError)
-        const next = new ScramServer({ primitives, users, strangersKey, binding: hellos })
+        const next = new ScramServer({ primitives, users, unknownUsersKey, binding: hellos })
         expect(() => next.onFirst(first)).toThrow(ScramError)
       }),
       { numRuns: 50 },

@@ -66,11 +66,11 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
   return inOneIteration
 }
 
-test('a connection with much to read lets timers and others have their turn', async () => {
+test('a connection with much to read lets timers and other connections run', async () => {
   expect(await mostInOneIteration({ listens: false, ms: 0 })).toBeLessThanOrEqual(4)
   expect(await mostInOneIteration({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
 })
 
-test('large entries of another server are not cut into many turns, each of which clients may prolong', async () => {
+test('large entries of another server are not cut into many iterations, each of which clients may prolong', async () => {
   expect(await mostInOneIteration({ listens: true, ms: 0.1 })).toBe(64)
 })

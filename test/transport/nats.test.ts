@@ -162,13 +162,13 @@ describe('with a broker of small payloads', () => {
     const ear = new Ear()
     const n1 = await openNode('n1', ear, 'noise')
     const n2 = await openNode('n2', new Ear(), 'noise')
-    const stranger = await connect({ servers: broker.url })
-    for (let n = 0; n < 100; n++) stranger.publish('catenary.noise.node.n1', numbered(n))
-    await stranger.flush()
+    const outsider = await connect({ servers: broker.url })
+    for (let n = 0; n < 100; n++) outsider.publish('catenary.noise.node.n1', numbered(n))
+    await outsider.flush()
     n2.send('n1', numbered(1))
     await ear.until('the payload', () => ear.payloads.length === 1)
     expect(ear.errors.length).toBe(1)
-    await Promise.all([stranger.close(), n1.close(), n2.close()])
+    await Promise.all([outsider.close(), n1.close(), n2.close()])
   })
 
   test('while the broker is away, each peer is reported down, and close does not hang', async () => {

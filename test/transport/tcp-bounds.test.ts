@@ -1,4 +1,4 @@
-/** What one stranger, and all of them together, may cost a listener. */
+/** What one unauthenticated client, and all of them together, may cost a listener. */
 
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
@@ -81,7 +81,7 @@ test('one address cannot take all connections; those that leave make room', asyn
 })
 
 test('of those that have not told who they are the oldest makes room', async () => {
-  const { n1, ear } = await listen({ strangersMax: 2 })
+  const { n1, ear } = await listen({ unauthenticatedMax: 2 })
   const oldest = dial(n1)
   await new Promise<void>((resolve) => oldest.socket.once('connect', () => resolve()))
   dial(n1)

@@ -97,7 +97,7 @@ function dial(self: string, credentials: Credentials | undefined, to = n1): Clie
 }
 
 /** Says what it likes, byte for byte. */
-function stranger(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
+function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   const socket: Socket = connect({ ...n1.address })
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
@@ -144,7 +144,7 @@ describe('who proves who he is comes in', () => {
   })
 })
 
-test('users cannot take the places of members, from whatever address', async () => {
+test('users cannot take the connection slots of members, from whatever address', async () => {
   const own = new Ear()
   const small = await listen('n1', own, { ...proofOf(), connectionsMax: 2, connectionsPerAddressMax: 2 })
   dial('client-1', ANNS, small)
@@ -157,7 +157,7 @@ test('users cannot take the places of members, from whatever address', async () 
   await own.until('a member is heard', () => own.payloads.some(({ principal }) => principal === MEMBER))
 })
 
-test('one user cannot take the places of others', async () => {
+test('one user cannot take the connection slots of others', async () => {
   const own = new Ear()
   const small = await listen('n1', own, { ...proofOf(), connectionsMax: 4, connectionsPerAddressMax: 4 })
   for (const name of ['client-1', 'client-2', 'client-3']) dial(name, ANNS, small)
@@ -262,8 +262,8 @@ describe('who does not is refused', () => {
   })
 
   test('payloads before the proof are not even read, and long ones not waited for', async () => {
-    await stranger({}, numbered(1)).closed
-    await stranger({}, new Uint8Array(2000)).closed
+    await unauthenticated({}, numbered(1)).closed
+    await unauthenticated({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^no proof: it does not begin a proof/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
     expect(ear.payloads).toEqual([])
@@ -272,7 +272,7 @@ describe('who does not is refused', () => {
   test('a proof that does not come in time', async () => {
     const late = new Ear()
     n1 = await listen('n1', late, { ...proofOf(), helloTimeoutMs: 80 })
-    await stranger({}).closed
+    await unauthenticated({}).closed
     expect(late.ups).toEqual([])
   })
 })
@@ -281,7 +281,7 @@ describe('names', () => {
   test('a connection is replaced only by one that is proved to be of the same', async () => {
     const first = dial('twin', ANNS)
     await ear.until('the first', () => ear.ups.length === 1)
-    await stranger({ from: 'twin' }, numbered(9)).closed
+    await unauthenticated({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOBS)
     await ear.until('bob is refused', () =>
       reasons().some((reason) => /takes the name of another/.test(reason)),
@@ -300,7 +300,7 @@ describe('names', () => {
     n1.setAddress('n2', n2.address)
     n2.send('n1', numbered(1))
     await ear.until('n2 is heard', () => heard('n2'))
-    await stranger({ from: 'n2', listens: true }, numbered(9)).closed
+    await unauthenticated({ from: 'n2', listens: true }, numbered(9)).closed
     dial('n2', ANNS)
     await ear.until('ann is refused', () =>
       reasons().some((reason) => /in the name of a server/.test(reason)),

@@ -42,7 +42,7 @@ function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> 
 const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
   encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: VERSIONS }))
 
-describe('a stranger at the listener of tcp', () => {
+describe('an unauthenticated client at the listener of tcp', () => {
   let ear: Ear
   let n1: ListeningTransport
   let client: Transport

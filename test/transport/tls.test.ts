@@ -16,11 +16,11 @@ import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
 import { Ear, numbered } from './fabrics.ts'
 
-const [ours, strangers] = [new CertificateAuthority(), new CertificateAuthority()]
+const [ours, theirs] = [new CertificateAuthority(), new CertificateAuthority()]
 const MEMBER = ours.sign('/OU=member/CN=n1')
 const NEWER = ours.sign('/OU=member/CN=n1-newer')
 const ELSEWHERE = ours.sign('/OU=member/CN=elsewhere', { names: 'subjectAltName=DNS:n1.example' })
-const FOREIGN = strangers.sign('/OU=member/CN=foreign')
+const FOREIGN = theirs.sign('/OU=member/CN=foreign')
 const EXPIRED = ours.sign('/OU=member/CN=expired', { days: -1 })
 
 const said: { level: string; text: string }[] = []
@@ -34,7 +34,7 @@ afterEach(async () => {
 })
 afterAll(() => {
   ours.remove()
-  strangers.remove()
+  theirs.remove()
 })
 
 const files = (more: Partial<TlsFiles> = {}): TlsFiles => ({

@@ -129,7 +129,7 @@ describe('requests', () => {
     }
   })
 
-  test('multi: results of each step, or the failing step’s code and place', async () => {
+  test('multi: results of each step, or the failing step’s code and position', async () => {
     const client = open()
     const connection = await first().accept()
     const good = client.multi([
@@ -265,7 +265,7 @@ describe('a broken connection', () => {
 
   test.each([
     [
-      'a reply out of turn',
+      'a reply out of order',
       (xid: number) => encodeReply({ xid: xid + 1, zxid: 1, err: 0 }, { type: 'delete' }),
     ],
     ['a reply to nobody', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
