@@ -61,6 +61,8 @@ export class Connection extends ClientState implements RedisSession {
   /** The next request, while it waits for those before it. */
   #held: Args | null = null
   #broken: string | null = null
+  /** Whether the client has closed its sending side. */
+  #hasSentAll = false
   #ending = false
   #closed = false
   #working = false
@@ -93,6 +95,7 @@ export class Connection extends ClientState implements RedisSession {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())
     socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
+    socket.on('end', () => this.#onSentAll())
     socket.on('close', () => this.#onHangUp())
     this.#expectLogin()
   }
@@ -158,6 +161,14 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#isQueued) this.#balance()
   }
 
+  /** The requests that have arrived are still carried out and answered. Then the connection is closed. */
+  #onSentAll(): void {
+    this.#hasSentAll = true
+    // The client may be gone altogether. That only shows when a reply is sent, and there may be none.
+    this.#socket.setTimeout(LIMITS.deadlockMs)
+    this.queue.wake()
+  }
+
   /** A client may send a request and hang up at once. If that is a write, it still gets its turn. */
   #onHangUp(): void {
     this.queue.isAbandoned = true
@@ -209,7 +220,7 @@ export class Connection extends ClientState implements RedisSession {
       const args = this.#held ?? this.#next()
       if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
       if (args === null) {
-        if (!this.pipeline.close()) return this.#endIfBroken(reply)
+        if (!this.pipeline.close()) return this.#endIfOver(reply)
       } else if (this.#take(args, reply)) {
         this.#held = null
       } else {
@@ -265,12 +276,15 @@ export class Connection extends ClientState implements RedisSession {
     }
   }
 
-  #endIfBroken(reply: ReplyWriter): void {
-    if (this.#broken === null || !this.#isIdle) return
-    this.listener.statistics.protocolErrors++
-    this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
-    this.listener.onProtocolError(this.remote, this.#broken)
-    this.end()
+  /** Ends the connection if no further request can come, and all have been answered. */
+  #endIfOver(reply: ReplyWriter): void {
+    if (!this.#isIdle) return
+    if (this.#broken !== null) {
+      this.listener.statistics.protocolErrors++
+      this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
+      this.listener.onProtocolError(this.remote, this.#broken)
+    }
+    if (this.#broken !== null || this.#hasSentAll) this.end()
   }
 
   /** Whether no request is being carried out. */
@@ -296,8 +310,8 @@ export class Connection extends ClientState implements RedisSession {
     try {
       const command = commandOf(args)
       this.listener.admit(this, command, args)
-      atOnce = MultiState.isAtOnce(command)
       refuseWhileSubscribed(this, command, args)
+      atOnce = MultiState.isAtOnce(command)
       if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
@@ -316,8 +330,7 @@ export class Connection extends ClientState implements RedisSession {
         this.kill()
         return true
       }
-      if (!atOnce) this.multi.spoil()
-      this.listener.refuse(reply, message)
+      this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
       return this.#taken(false)
     }
   }
@@ -406,7 +419,7 @@ export class Connection extends ClientState implements RedisSession {
     const pause = this.#ending || (blocked && bytes > bytesMax)
     if (pause === this.#paused) return
     this.#paused = pause
-    this.#socket.setTimeout(pause && isUnread ? LIMITS.deadlockMs : 0)
+    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? LIMITS.deadlockMs : 0)
     if (pause) this.#socket.pause()
     else this.#socket.resume()
   }
@@ -439,8 +452,9 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#ending) return
     this.#ending = true
     this.listener.ports.nextIteration(() => {
-      // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.end()
+      if (this.#hasSentAll) return // the socket closes once the last reply has left
+      // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.resume()
       this.listener.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
     })

@@ -4,6 +4,7 @@ import { countedKeyBytes } from '../protocol/limits.ts'
 import type { Command, Request } from './command.ts'
 import type { TimeBudget } from './lua/time-budget.ts'
 import { ReplyError } from './reply-error.ts'
+import type { Args } from './request-reader.ts'
 import { LIMITS } from './settings.ts'
 
 /** Memory for a queued command besides its arguments; an estimate. */
@@ -28,8 +29,16 @@ export class MultiState<Known extends Command> {
     return AT_ONCE.has(command.name)
   }
 
-  spoil(): void {
+  /**
+   * Takes note of a request that is refused. It spoils an open transaction; a refused EXEC ends it.
+   *
+   * @returns the error for the client.
+   */
+  refuse(args: Args, error: string): string {
     if (this.isOpen) this.isSpoilt = true
+    if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
+    this.clear()
+    return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
   }
 
   /** Queues a command. @throws {ReplyError} the transaction would be too long. */

@@ -43,6 +43,7 @@ export class NodeListener extends Listener {
       admits: (socket) => this.#admits(socket),
       farewell: '-ERR max number of clients reached\r\n',
       onSocket: (socket) => {
+        socket.allowHalfOpen = true // a client that sends no more may still wait for replies
         socket.setNoDelay(true)
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         socket.on('error', () => socket.destroy())

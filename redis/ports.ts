@@ -39,7 +39,7 @@ export interface ClientSocket {
   readonly writableLength: number
   readonly destroyed: boolean
   on(event: 'data', listener: (chunk: Buffer) => void): void
-  on(event: 'drain' | 'timeout' | 'close', listener: () => void): void
+  on(event: 'drain' | 'timeout' | 'end' | 'close', listener: () => void): void
   write(bytes: Uint8Array): void
   pause(): void
   resume(): void

@@ -367,3 +367,20 @@ test('a time to live is counted by the head, whatever the clock of the listener 
   wire.close()
   await slow.close()
 })
+
+test.each([
+  ['replies', 'SET hc 1\r\nKEYS hc\r\nINCR hc\r\nMULTI\r\nINCR hc\r\nEXEC\r\nGET hc\r\nINCR h'],
+  ['no replies', 'CLIENT REPLY OFF\r\nSET hc 1\r\nKEYS hc\r\nINCR hc\r\nKEYS hc\r\nINCR hc\r\n'],
+  ['a subscription', 'SET hc 3\r\nKEYS hc\r\nSUBSCRIBE news\r\n'],
+])('a client that closes its sending side has all its requests carried out: %s', async (_, requests) => {
+  const heard = async (port: number) => {
+    const [wire, other] = await Promise.all([RedisWire.open(port), RedisWire.open(port)])
+    wire.sendLast(Buffer.from(requests))
+    const replies: string[] = []
+    for (let reply = await wire.reply(); reply !== ''; reply = await wire.reply()) replies.push(reply)
+    expect(await other.ask('GETDEL', 'hc')).toBe('$1\r\n3\r\n')
+    other.close()
+    return replies
+  }
+  expect(await heard(solo.listener.port)).toEqual(await heard(real.port))
+})

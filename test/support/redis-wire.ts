@@ -81,6 +81,11 @@ export class RedisWire {
     return this.reply()
   }
 
+  /** Sends the last bytes, and closes only the sending side. */
+  sendLast(bytes: Uint8Array): void {
+    this.#socket.end(bytes)
+  }
+
   /** Reads nothing more. */
   pause(): void {
     this.#socket.pause()
