@@ -136,12 +136,12 @@ export type LogRecord =
   /** This replica is a serving member since this epoch. */
   | { readonly type: 'member'; readonly epoch: Epoch }
   /** A record of another protocol, in its own bytes. Its `seq`s are consecutive. */
-  | { readonly type: 'other'; readonly to: Position; readonly payload: Uint8Array }
+  | { readonly type: 'encoded'; readonly to: Position; readonly payload: Uint8Array }
 
 /** The effects that the runtime must carry out, in order. The core holds no socket, file or timer. */
 export interface Outbox {
   /**
-   * Appends to the local log. `durable` answers `entry`, `truncate`, `reset` and `other` with the position
+   * Appends to the local log. `durable` answers `entry`, `truncate`, `reset` and `encoded` with the position
    * that they name.
    */
   persist(record: LogRecord): void

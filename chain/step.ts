@@ -95,7 +95,6 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
 }
 
 function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: Outbox): void {
-  if (message.type === 'other') return // it belongs to another protocol
   if (message.type === 'config') return onConfig(replica, message.config, out)
   // These come from another chain, whose epochs say nothing here. They name the move.
   if (message.type === 'slots-request') return onSlotsRequest(replica, from, message, out)
@@ -157,7 +156,7 @@ function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMe
 function handle(
   replica: Replica,
   from: ServerId,
-  message: Exclude<ChainMessage, { type: 'config' | 'config-request' | 'other' | `slots-${string}` }>,
+  message: Exclude<ChainMessage, { type: 'config' | 'config-request' | `slots-${string}` }>,
   out: Outbox,
 ): void {
   switch (message.type) {

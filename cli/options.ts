@@ -2,7 +2,8 @@
 
 import type { InferredOptionTypes } from 'yargs'
 import { addressIn } from '../protocol/address.ts'
-import { DURABILITIES, REPLICATIONS } from '../protocol/cluster.ts'
+import { DURABILITIES } from '../protocol/cluster.ts'
+import { REPLICATIONS } from '../protocol/replication.ts'
 import type { Address } from '../protocol/transport.ts'
 import { numberOr, text, textOr } from './option-kinds.ts'
 

@@ -186,10 +186,6 @@ export type ChainMessage =
   | { readonly type: 'slots-query'; readonly epoch: Epoch; readonly move: number; readonly query: number }
   /** The answer "it has not, so we have not written the slots". It repeats the query's epoch and number. */
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
-  /**
-   * A message of another protocol, in its own bytes. No replica of a chain sends it or takes notice of it.
-   */
-  | { readonly type: 'other'; readonly epoch: Epoch; readonly payload: Uint8Array }
 
 /** A key on its way to another chain. */
 export interface MovedItem {

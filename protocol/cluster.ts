@@ -2,34 +2,12 @@ import * as v from 'valibot'
 import type { ChainConfig } from './chain-config.ts'
 import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
 import { count, ifValid, lenientObject, positiveCount, type Schema, validByName, validItems } from './json.ts'
+import { REPLICATIONS, type Readers, type Replication } from './replication.ts'
 import { SLOT_COUNT } from './slots.ts'
 
 /** When an entry counts as `durable` at a replica (ARCHITECTURE §3.1). */
 export const DURABILITIES = ['sync', 'interval', 'memory'] as const
 export type Durability = (typeof DURABILITIES)[number]
-
-/**
- * The protocol that keeps the copies of a chain alike. `craq` is the store. The others can be compared with
- * it, over the same listeners, logs and disks. `chain` is chain replication as first described. `raft` and
- * `raft-lease` are a quorum, with reads at the leader by ReadIndex or under its lease. `primary-backup` sends from
- * one member to all others.
- */
-export const REPLICATIONS = ['craq', 'chain', 'raft', 'raft-lease', 'primary-backup'] as const
-export type Replication = (typeof REPLICATIONS)[number]
-
-/** Which members answer strong reads. */
-export type Readers = 'any' | 'head' | 'tail'
-export const READERS: Readonly<Record<Replication, Readers>> = {
-  craq: 'any',
-  chain: 'tail',
-  raft: 'any',
-  'raft-lease': 'any',
-  'primary-backup': 'head',
-}
-
-/** Whether the manager forms the group only once. A quorum goes on without its dead members. */
-export const hasFixedMembers = (replication: Replication): boolean =>
-  replication === 'raft' || replication === 'raft-lease'
 
 /** The content of `/catenary/cluster`. The manager that found none has written it once. */
 export interface ClusterOptions {

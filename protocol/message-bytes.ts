@@ -2,7 +2,7 @@
  * Approximate sizes of messages, with which senders bound what is on its way. Every item of a list counts,
  * also an empty one, because receivers bound the number of items, too.
  */
-import type { ChainMessage } from './chain-messages.ts'
+
 import type { ServerMessage } from './client-messages.ts'
 import { clusterMapToJson } from './codec/cluster-map.ts'
 import type {
@@ -16,6 +16,7 @@ import type {
 } from './commands.ts'
 import { entryBytes, type Origin, resultBytes } from './entry.ts'
 import type { Key } from './ids.ts'
+import type { PeerMessage } from './peer-messages.ts'
 
 /** Size of a message without its lists. */
 const MESSAGE_BYTES = 64
@@ -29,10 +30,10 @@ const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Arr
 /** Returns the size of a result that is kept for a client session. */
 export const originBytes = ({ result }: Origin): number => ITEM_BYTES + resultBytes(result)
 
-export function chainMessageBytes(message: ChainMessage): number {
+export function chainMessageBytes(message: PeerMessage): number {
   let bytes = MESSAGE_BYTES
   if (message.type === 'append') for (const entry of message.entries) bytes += entryBytes(entry)
-  if (message.type === 'other') bytes += message.payload.length
+  if (message.type === 'encoded' || message.type === 'pubsub') bytes += message.payload.length
   if (message.type === 'expiry-query') for (const key of message.keys) bytes += ITEM_BYTES + key.length
   if (message.type === 'slots-page') for (const item of message.items) bytes += itemBytes(item)
   if (message.type === 'snapshot-page') {

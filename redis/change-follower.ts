@@ -7,6 +7,7 @@
  * change that was acknowledged before the read began has been passed on: the chain is *confirmed* up to that
  * time. Listeners act when the last confirmation is too old.
  */
+
 import type { FeedItem } from '../client/chain-feed.ts'
 import { ChangeFeed } from '../client/change-feed.ts'
 import { sleep } from '../client/sleep.ts'
@@ -14,6 +15,7 @@ import { type ChainConfig, isUnused, lastMoveOf } from '../protocol/chain-config
 import type { ChangesResult, ReadResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
+import { supports } from '../protocol/replication.ts'
 import {
   ALL_SLOTS,
   joinRanges,
@@ -103,7 +105,7 @@ export class ChangeFollower {
 
   constructor(listener: FollowerListener) {
     this.#listener = listener
-    this.isSupported = listener.store.view.hasChains
+    this.isSupported = supports(listener.store.view.protocol, 'changes')
   }
 
   /** Begins to follow the changes, unless it does so already. */

@@ -1,6 +1,4 @@
 /** The replicas of this server, as a store for the Redis listener. */
-import { isHead } from '../chain/state.ts'
-import { newestOf } from '../chain/write-path.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type {
   ChangesCommand,
@@ -58,10 +56,8 @@ export class LocalStore implements RedisStore {
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
-    const replica = this.#server.replica(chain)
-    if (replica === null || this.view.isBetweenMaps) return null
-    if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
-    return inStore(() => newestOf(replica, key))?.value.length ?? -1
+    if (this.view.isBetweenMaps) return null
+    return inStore(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
   }
 
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
@@ -69,15 +65,15 @@ export class LocalStore implements RedisStore {
   }
 
   tellOthers(payload: Uint8Array): void {
-    this.#server.listeners.tell(payload)
+    this.#server.peers.publish(payload)
   }
 
   set onTold(onTold: (payload: Uint8Array) => void) {
-    this.#server.listeners.onTold = onTold
+    this.#server.peers.onPublished = onTold
   }
 
   keyCount(chain: ChainId): number | null {
-    return this.#server.keyCount(chain)
+    return this.#server.hosted(chain)?.keyCount ?? null
   }
 
   committed(chain: ChainId): number {

@@ -28,7 +28,7 @@ const MAY_IMPORT = {
   replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
   sim: [...DEPLOYED_LAYERS, 'replication'],
   compare: [...DEPLOYED_LAYERS, 'sim'],
-  learn: [...DEPLOYED_LAYERS, 'sim'],
+  learn: [...DEPLOYED_LAYERS, 'replication', 'sim'],
   cli: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'learn'],
   scripts: [],
 }
@@ -71,8 +71,7 @@ const PORTABLE = [
   'learn/page/stage',
   'learn/page/znode-stage',
   'sim/explore',
-  'replication/quorum',
-  'replication/primary-backup',
+  'replication',
   'compare/paper/craq',
   'compare/paper/chain-replication',
 ]

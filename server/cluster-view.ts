@@ -1,17 +1,20 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
 import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
-import type { ClusterMap, Readers, ServerRegistration } from '../protocol/cluster.ts'
+import type { ClusterMap, ServerRegistration } from '../protocol/cluster.ts'
+import { keysOfCommand } from '../protocol/command-keys.ts'
+import type { ChangesCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import { missingOperation, type ProtocolTraits, supports } from '../protocol/replication.ts'
 import { rangesHave, SLOT_COUNT, slotOf } from '../protocol/slots.ts'
 import type { Address } from '../protocol/transport.ts'
+import type { DataServerPorts } from './ports.ts'
 
 export class ClusterView {
-  /** These hear the keys of all requests, because every listener asks `owns` about them. */
+  /** These hear the keys of all requests, because every listener asks `refusalOf` about them. */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
-  #clusterId = ''
-  readonly #readers: Readers
-  /** Whether the protocol is a chain. Only chains have a change feed, and give delegations. */
-  readonly hasChains: boolean
+  readonly protocol: ProtocolTraits
+  readonly #clusterId: string
+  readonly #memory: DataServerPorts['memory']
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, { host: string; port: number; zone: string }>()
   /** Addresses of the Redis listeners. */
@@ -22,14 +25,10 @@ export class ClusterView {
   /** Calls that wait until both chains of a move are known as they are after it. */
   #waiting: (() => void)[] = []
 
-  constructor(readers: Readers = 'any', hasChains = false) {
-    this.#readers = readers
-    this.hasChains = hasChains
-  }
-
-  set clusterId(id: string) {
-    this.#clusterId = id
-    this.#map = null
+  constructor(protocol: ProtocolTraits, clusterId: string, memory?: DataServerPorts['memory']) {
+    this.protocol = protocol
+    this.#clusterId = clusterId
+    this.#memory = memory
   }
 
   /** Keeps the newest configuration of each chain. @returns whether this one is newer. */
@@ -111,22 +110,46 @@ export class ClusterView {
     return [...this.#chains.values()]
   }
 
+  /** The newest configuration of each chain that this server has heard of, also before it was restarted. */
+  get newestConfigs(): readonly ChainConfig[] {
+    const newest = new Map(this.#memory?.configurations.map((config) => [config.chain, config]))
+    for (const config of this.#chains.values())
+      if (config.epoch >= (newest.get(config.chain)?.epoch ?? 0)) newest.set(config.chain, config)
+    return [...newest.values()]
+  }
+
+  /** Whether this server has written down that a chain was removed. It never hosts that chain again. */
+  isRemoved(chain: ChainId): boolean {
+    return this.#memory?.configurations.some((config) => config.chain === chain && config.removed) === true
+  }
+
   get map(): ClusterMap {
     this.#map ??= {
       clusterId: this.#clusterId,
-      readers: this.#readers,
-      ...(this.hasChains && { delegates: true }),
+      readers: this.protocol.readers,
+      ...(supports(this.protocol, 'delegations') && { delegates: true }),
       chains: [...this.#shown.values()],
       addresses: Object.fromEntries(this.#addresses),
     }
     return this.#map
   }
 
+  /** Returns why a command must not reach the replica of this chain; null: it may. */
+  refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangesCommand): Failure | null {
+    const missing = missingOperation(this.protocol, command)
+    if (missing !== null) {
+      const message = `the replication protocol of this cluster does not support "${missing}"`
+      return { type: 'failure', code: 'BAD_ARGUMENT', message }
+    }
+    if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
+    return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
+  }
+
   /**
    * Whether every key belongs to this chain, or is about to. A client with an old map may think so wrongly.
    * The replica itself decides about slots that are on their way.
    */
-  owns(chain: ChainId, keys: readonly Key[]): boolean {
+  #owns(chain: ChainId, keys: readonly Key[]): boolean {
     const config = this.#chains.get(chain)
     if (config === undefined) return false
     if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)

@@ -115,7 +115,7 @@ export interface RecordWriter {
   appendHint(chain: ChainId, record: LogRecord): void
 }
 
-/** Sends the messages of a turn. It may keep what it is given. */
+/** Sends the messages of an iteration. It may keep what it is given. */
 export interface Carrier {
   toServer(to: ServerId, items: readonly ChainItem[]): void
   /** @returns false if this client is gone, or too slow and about to be cut off. */

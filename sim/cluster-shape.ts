@@ -1,4 +1,5 @@
-import type { Durability, Replication } from '../protocol/cluster.ts'
+import type { Durability } from '../protocol/cluster.ts'
+import type { Replication } from '../protocol/replication.ts'
 import type { Environment } from './faults/plan.ts'
 import { SSD } from './kernel/disk.ts'
 import { LAN } from './kernel/network-model.ts'

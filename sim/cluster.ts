@@ -3,9 +3,10 @@ import type { Replica } from '../chain/state.ts'
 import { chainIds } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { type ClusterOptions, hasFixedMembers, isWanted } from '../protocol/cluster.ts'
+import { type ClusterOptions, isWanted } from '../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
+import type { Replication } from '../protocol/replication.ts'
 import { PATHS } from '../runtime/cluster-znodes.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
 import type { FurtherClient } from './client/further-client.ts'
@@ -30,12 +31,12 @@ import { World } from './kernel/world.ts'
 import { Observer } from './observer/observer.ts'
 import type { ClusterView } from './observer/view.ts'
 import { SimOperator } from './operator.ts'
-import { QuorumGroups, quorumHosts } from './quorum-groups.ts'
+import { PrimaryBackupGroups } from './primary-backup-groups.ts'
+import { QuorumGroups } from './quorum-groups.ts'
 import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { ServerExtension } from './server/extension.ts'
 import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
-import { StarGroups, starHosts } from './star-groups.ts'
 import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
@@ -69,8 +70,6 @@ interface SimClusterOptions {
   readonly slotsStay?: boolean
   /** Replaces the hosts of the shape's `replication`: for mutants of them. */
   readonly makeHost?: MakeSimHost
-  /** Makes replicas that break a rule, in each chain. */
-  readonly makeReplica?: MakeSimHost
   /** Makes further parts of each data server. Their programs replace those of the native clients. */
   readonly extend?: (site: SimSite) => ServerExtension
   /**
@@ -78,6 +77,18 @@ interface SimClusterOptions {
    * one.
    */
   readonly onFailure?: (failure: SimulationFailure) => void
+}
+
+/** The checks of each protocol's own invariants. Null: the observer of chains makes them. */
+const GROUPS: Record<
+  Replication,
+  (new (...args: ConstructorParameters<typeof CopyGroups>) => CopyGroups) | null
+> = {
+  craq: null,
+  chain: null,
+  raft: QuorumGroups,
+  'raft-lease': QuorumGroups,
+  'primary-backup': PrimaryBackupGroups,
 }
 
 /**
@@ -189,12 +200,8 @@ export class SimCluster extends World {
   }
 
   #makeCopies(): CopyGroups | null {
-    const { servers, chains } = this
-    const { replication } = this.shape
-    const { makeHost } = this.#options
-    if (replication === 'primary-backup') return new StarGroups(servers, chains, makeHost ?? starHosts)
-    if (!hasFixedMembers(replication)) return null
-    return new QuorumGroups(servers, chains, makeHost ?? quorumHosts(replication === 'raft-lease'))
+    const Groups = GROUPS[this.shape.replication]
+    return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
   #makeCoordinator(name: string): SimCoordinator {
@@ -213,7 +220,7 @@ export class SimCluster extends World {
   addServer(): SimDataServer {
     const { retainedBytesMax, pace, sessionTimeoutMs, durability, replication } = this.shape
     const { codec } = this.shape
-    const { makeReplica, onFailure } = this.#options
+    const { makeHost, onFailure } = this.#options
     const process = this.addProcess(`n${this.servers.length + 1}`)
     const server = new SimDataServer({
       network: this.network,
@@ -225,8 +232,8 @@ export class SimCluster extends World {
       codec,
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
-      ...(this.copies === null ? {} : { makeHost: this.copies.makeHost, batchDelayMs: QUORUM_BATCH_MS }),
-      ...(makeReplica === undefined ? {} : { makeHost: makeReplica }),
+      ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
+      ...(makeHost === undefined ? {} : { makeHost }),
       settings: {
         replication,
         tickMs: TICK_MS * pace,

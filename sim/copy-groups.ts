@@ -12,20 +12,18 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 export type MakeSimHost = (process: SimProcess) => MakeHost
 
 /**
- * The groups of a cluster where something else than a chain keeps the copies alike. It makes the hosts and
- * describes them. It checks that all copies make the same of the same log, and that nothing takes effect
+ * The groups of a cluster where something else than a chain keeps the copies alike. It describes
+ * them. It checks that all copies make the same of the same log, and that nothing takes effect
  * twice.
  */
 export abstract class CopyGroups {
-  readonly makeHost: MakeSimHost
   /** All servers of the cluster, also those that are added later. */
   protected readonly servers: readonly SimDataServer[]
   protected readonly logs: ReadonlyMap<ChainId, CommittedLog>
   /** The promise that is broken where two copies differ. */
   protected abstract readonly sameness: InvariantName
 
-  constructor(servers: readonly SimDataServer[], chains: readonly ChainId[], makeHost: MakeSimHost) {
-    this.makeHost = makeHost
+  constructor(servers: readonly SimDataServer[], chains: readonly ChainId[]) {
     this.servers = servers
     this.logs = new Map(chains.map((chain) => [chain, new CommittedLog(chain)]))
   }

@@ -1,6 +1,7 @@
 /** The part of a run in which keys expire, while the faults set the servers' clocks apart. */
-import { hasFixedMembers } from '../protocol/cluster.ts'
+
 import { asMillis } from '../protocol/ids.ts'
+import { hasFixedMembers } from '../protocol/replication.ts'
 import { ExpiringKeys } from './client/expiring-keys.ts'
 import { SimClient } from './client/sim-client.ts'
 import type { SimCluster } from './cluster.ts'

@@ -1,10 +1,9 @@
 import type { Raft } from '../coordinator/raft/state.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainId } from '../protocol/ids.ts'
-import { makeQuorumHosts } from '../replication/quorum/make-quorum-hosts.ts'
 import { QuorumHost } from '../replication/quorum/quorum-host.ts'
 import { decodeRaftMessage } from '../replication/quorum/wire.ts'
-import { CopyGroups, type MakeSimHost } from './copy-groups.ts'
+import { CopyGroups } from './copy-groups.ts'
 import { RaftObserver } from './observer/raft-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
@@ -57,12 +56,6 @@ export class QuorumGroups extends CopyGroups {
     return `${role.type} of term ${term}, led by ${leader}, last ${log.last}, durable ${writes.durableLast}, commit ${commit}`
   }
 }
-
-/** Makes members of quorums that use the rng of their process. */
-export const quorumHosts =
-  (lease: boolean): MakeSimHost =>
-  (process) =>
-    makeQuorumHosts({ lease, rng: (chain) => process.rng.fork(`quorum ${chain} ${process.incarnation}`) })
 
 /** Counts the log entries in a message between two members of a quorum. */
 export function raftEntryCount(payload: Uint8Array): number {

@@ -1,4 +1,4 @@
-import { hasFixedMembers, type Replication } from '../protocol/cluster.ts'
+import { hasFixedMembers, PROTOCOLS, type Replication, supports } from '../protocol/replication.ts'
 import type { Verdict } from './checker/verdict.ts'
 import { SimCluster } from './cluster.ts'
 import { faultTargetOf } from './cluster-faults.ts'
@@ -258,10 +258,12 @@ function drawPlan(
 }
 
 function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
-  if (replication === 'primary-backup')
-    return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !MOVES_OF_SLOTS.includes(kind)) }
-  if (!hasFixedMembers(replication)) return faults === undefined ? {} : { kinds: faults }
-  return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !CHANGES_OF_MEMBERS.includes(kind)) }
+  const lacking = [
+    ...(supports(PROTOCOLS[replication], 'slot-moves') ? [] : MOVES_OF_SLOTS),
+    ...(hasFixedMembers(replication) ? CHANGES_OF_MEMBERS : []),
+  ]
+  if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
+  return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
 }
 
 type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>

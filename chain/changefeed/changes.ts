@@ -209,13 +209,6 @@ function endWait(replica: Replica, { request, command, after }: WaitingChanges, 
   out.reply(request, failure('NOT_SERVING', message))
 }
 
-/** The answer of a server that keeps its copies alike by another protocol than the chain's. */
-export const noChangefeed = (self: string): Failure =>
-  failure(
-    'BAD_ARGUMENT',
-    `watch: ${self} belongs to a cluster that is not kept by a chain; only chains can be watched`,
-  )
-
 export function abandonChanges(replica: Replica, reason: string, out: Outbox): void {
   const waitingChanges = replica.waitingChanges
   replica.waitingChanges = []

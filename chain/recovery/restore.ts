@@ -89,7 +89,7 @@ function replay(records: Iterable<LogRecord>): Replayed {
       case 'member':
         state.memberEpoch = record.epoch
         break
-      case 'other':
+      case 'encoded':
         break // replicas of a chain never write it
       default:
         unreachable(record)

@@ -1,6 +1,6 @@
 import { allMoves } from '../../coordinator/manager/balance.ts'
 import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { hasFixedMembers } from '../../protocol/cluster.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'

@@ -53,8 +53,10 @@ export const serverCommand = command({
     if (args['redis-port'] === undefined)
       refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseOpenBind(args, args.host, '--host')
-    return runUntilSignal(args['log-level'], async (logger) =>
-      (await import('../../server/process/server-process.ts')).startServerProcess({
+    return runUntilSignal(args['log-level'], async (logger) => {
+      const { startServerProcess } = await import('../../server/process/server-process.ts')
+      const { protocolNamed } = await import('../../replication/hosts.ts')
+      return startServerProcess({
         id: args.id,
         dataPath: args.data,
         host: args.host,
@@ -74,9 +76,8 @@ export const serverCommand = command({
         tls: tlsFilesOf(args),
         version: packageVersion(),
         logger,
-        makeHosts: async (replication) =>
-          (await import('../../replication/make-hosts.ts')).makeHosts(replication),
-      }),
-    )
+        protocolNamed: (name) => protocolNamed(name, () => ({ next: Math.random })),
+      })
+    })
   },
 })

@@ -1,5 +1,6 @@
 import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { type ClusterOptions, DURABILITIES, hasFixedMembers } from '../../protocol/cluster.ts'
+import { type ClusterOptions, DURABILITIES } from '../../protocol/cluster.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
 import { ensembleOptions, withEnsemble } from '../ensemble.ts'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
-import { REPLICATIONS } from '../../protocol/cluster.ts'
+import { REPLICATIONS } from '../../protocol/replication.ts'
 import { ALL_KINDS, BEYOND_PROMISES, parseFaults } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
 import { UsageError } from '../arguments.ts'

@@ -1,6 +1,7 @@
 /** The store itself, with each of its protocols and options: the same logs, disks and client. */
 
-import type { Durability, Replication } from '../../protocol/cluster.ts'
+import type { Durability } from '../../protocol/cluster.ts'
+import { PROTOCOLS, REPLICATIONS, type Replication } from '../../protocol/replication.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { type LocalCluster, startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
@@ -44,36 +45,30 @@ interface Flavour {
 
 const CRAQ_WAYS = [strong('any replica', 'spread'), stale('any replica, eventual')]
 
-const FLAVOURS = {
-  craq: { title: 'Catenary, CRAQ', says: 'chain replication with apportioned queries', ways: CRAQ_WAYS },
-  chain: {
-    title: 'Catenary, chain replication',
-    says: 'chain replication as first described: reads at the tail',
-    protocol: 'chain',
-    ways: [strong('tail', 'tail')],
-  },
+/** Titles and ways of reading that say more than a protocol's declaration does. */
+const DETAILS: Partial<Record<Replication, Partial<Flavour>>> = {
+  craq: { title: 'Catenary, CRAQ', ways: CRAQ_WAYS },
+  chain: { title: 'Catenary, chain replication' },
   raft: {
     title: 'Catenary, Raft',
-    says: 'a quorum, reads by ReadIndex',
-    protocol: 'raft',
     ways: [
       strong('leader, ReadIndex', 'head'),
       strong('any replica, ReadIndex', 'spread'),
       stale('any replica, stale'),
     ],
   },
-  'raft-lease': {
-    title: 'Catenary, Raft with leases',
-    says: 'a quorum, reads under the leader’s lease',
-    protocol: 'raft-lease',
-    ways: [strong('leader, lease', 'head')],
-  },
-  'primary-backup': {
-    title: 'Catenary, primary-backup',
-    says: 'primary/backup: the primary waits for all its backups',
-    protocol: 'primary-backup',
-    ways: [strong('primary', 'head')],
-  },
+  'raft-lease': { title: 'Catenary, Raft with leases', ways: [strong('leader, lease', 'head')] },
+  'primary-backup': { ways: [strong('primary', 'head')] },
+}
+
+function flavourOf(protocol: Replication): Flavour {
+  const { summary, readers } = PROTOCOLS[protocol]
+  const way = readers === 'any' ? strong('any replica', 'spread') : strong(readers, readers)
+  return { title: `Catenary, ${protocol}`, says: summary, protocol, ways: [way], ...DETAILS[protocol] }
+}
+
+/** CRAQ with an option that is off by default. */
+const VARIANTS = {
   nats: {
     title: 'Catenary over NATS',
     says: 'a NATS broker carries every message (--transport nats://...)',
@@ -88,12 +83,15 @@ const FLAVOURS = {
   },
 } as const satisfies Readonly<Record<string, Flavour>>
 
-type FlavourName = keyof typeof FLAVOURS
-export const FLAVOUR_NAMES = Object.keys(FLAVOURS) as FlavourName[]
+type VariantName = keyof typeof VARIANTS
+type FlavourName = Replication | VariantName
+export const FLAVOUR_NAMES = [...REPLICATIONS, ...Object.keys(VARIANTS)] as FlavourName[]
+
+const isVariant = (name: FlavourName): name is VariantName => name in VARIANTS
 
 /** @example catenarySystem('craq').id // 'catenary-craq' */
 export function catenarySystem(name: FlavourName): System {
-  const flavour: Flavour = FLAVOURS[name]
+  const flavour: Flavour = isVariant(name) ? VARIANTS[name] : flavourOf(name)
   const [id, kind] = [`catenary-${name}`, 'catenary' as const]
   const { title, ways, onlyIfNamed = false, protocol = 'craq', env = {} } = flavour
   return {

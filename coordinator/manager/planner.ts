@@ -5,8 +5,8 @@
  * two managers at once, can do no harm.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { hasFixedMembers } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
 import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
 import { type ChainCase, type Change, join } from './chain-case.ts'

@@ -3,9 +3,11 @@
  * themselves. The planner begins a move and ends it, each time with the configurations of both chains in one
  * transaction, so a slot always belongs to exactly one of them.
  */
+
 import { type ChainConfig, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
 import { isWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
+import { PROTOCOLS, supports } from '../../protocol/replication.ts'
 import {
   commonRanges,
   joinRanges,
@@ -94,7 +96,7 @@ function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slo
 
 /** Returns why slots cannot move in this cluster now; null: they can. */
 export function whySlotsStay({ options }: ManagerView): string | null {
-  if (options.replication === 'craq' || options.replication === 'chain') return null
+  if (supports(PROTOCOLS[options.replication], 'slot-moves')) return null
   return `slots only move between chains, and this cluster has --replication ${options.replication}`
 }
 

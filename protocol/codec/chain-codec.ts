@@ -1,6 +1,6 @@
 /**
- * Encodes messages between the replicas of chains. One payload is for all chains that two servers share. It
- * has its family, and then for each message the chain, the kind, the epoch and the other fields.
+ * Encodes messages between data servers. One payload is for all chains that two servers share. It has its
+ * family, and then for each message the chain, the kind and the fields. A chain's messages begin with the epoch.
  */
 
 import { configFromJson, configToJson } from '../chain-config.ts'
@@ -18,6 +18,7 @@ import {
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
+import { isChainMessage, type PeerMessage } from '../peer-messages.ts'
 import { endMessage } from './added-fields.ts'
 import {
   readKey,
@@ -46,7 +47,7 @@ import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 /** A message and the chain whose replica it is for. */
 export interface ChainItem {
   readonly chain: ChainId
-  readonly message: ChainMessage
+  readonly message: PeerMessage
 }
 
 const KIND = {
@@ -62,17 +63,18 @@ const KIND = {
   'snapshot-ack': 9,
   config: 10,
   'config-request': 11,
-  other: 12,
+  encoded: 12,
   'slots-request': 13,
   'slots-page': 14,
   'slots-query': 16,
   'slots-unwritten': 17,
   'expiry-query': 18,
   'expiry-verdict': 19,
-} as const satisfies Record<ChainMessage['type'], number>
+  pubsub: 20,
+} as const satisfies Record<PeerMessage['type'], number>
 
 /**
- * Encodes the messages of a turn for one server, for any chains, into as many payloads as the receiver needs.
+ * Encodes the messages of an iteration for one server, for any chains, into as many payloads as the receiver needs.
  */
 export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
@@ -88,6 +90,7 @@ export function encodeChainBatch(items: readonly ChainItem[]): Uint8Array {
 function writeChainItem(to: FieldWriter, { chain, message }: ChainItem): void {
   to.name(chain)
   to.byte(KIND[message.type])
+  if (!isChainMessage(message)) return to.bytes(message.payload)
   to.count(message.epoch)
   writeChainMessage(to, message)
 }
@@ -106,7 +109,7 @@ export function readChainItems(reader: FieldReader): ChainItem[] {
     const chain = asChainId(reader.name())
     beginNothing()
     try {
-      items.push({ chain, message: readChainMessage(reader) })
+      items.push({ chain, message: readPeerMessage(reader) })
       endMessage(reader)
     } catch (error) {
       throw unreadableIn(chain, error)
@@ -168,9 +171,6 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.text(configToJson(message.config))
       break
     case 'config-request':
-      break
-    case 'other':
-      to.bytes(message.payload)
       break
     case 'slots-request':
     case 'slots-page':
@@ -236,8 +236,14 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   to.list(message.sessions, writeSnapshotSession)
 }
 
-function readChainMessage(reader: FieldReader): ChainMessage {
+function readPeerMessage(reader: FieldReader): PeerMessage {
   const kind = reader.byte()
+  if (kind === KIND.encoded) return { type: 'encoded', payload: reader.bytes() }
+  if (kind === KIND.pubsub) return { type: 'pubsub', payload: reader.bytes() }
+  return readChainMessage(reader, kind)
+}
+
+function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
   const epoch = asEpoch(reader.count())
   switch (kind) {
     case KIND.append:
@@ -289,8 +295,6 @@ function readChainMessage(reader: FieldReader): ChainMessage {
     }
     case KIND['config-request']:
       return { type: 'config-request', epoch }
-    case KIND.other:
-      return { type: 'other', epoch, payload: reader.bytes() }
     default:
       return readSlotsMessage(reader, kind, epoch)
   }

@@ -1,50 +1,36 @@
 import { replicaStatus } from '../../chain/configuration.ts'
-import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
-import { restoreReplica } from '../../chain/recovery/restore.ts'
+import type { ReplicaEvent } from '../../chain/events.ts'
+import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import {
-  type HostedReplica,
-  type HostOptions,
-  heldBy,
-  OutboxHost,
-} from '../../server/hosting/replica-host.ts'
+import type { HostOptions } from '../../server/hosting/replica-host.ts'
+import { OutboxHost } from '../chain/outbox-host.ts'
 import { createPrimaryBackup, isPrimary, type PrimaryBackup, primaryFirst } from './state.ts'
 import { step } from './step.ts'
 
-/** A primary or a backup in a data server. */
+/** Runs a primary or a backup in a data server (`--replication primary-backup`). */
 export class PrimaryBackupHost extends OutboxHost {
-  readonly star: PrimaryBackup
+  readonly state: PrimaryBackup
+  readonly replica: Replica
 
   constructor(options: HostOptions) {
     super(options)
-    this.star = createPrimaryBackup(options)
+    this.state = createPrimaryBackup(options)
+    this.replica = this.state.replica
   }
 
   get config(): ChainConfig | null {
-    return this.star.config === null ? null : primaryFirst(this.star.config)
-  }
-
-  get held(): HostedReplica['held'] {
-    return heldBy(this.star.replica)
+    return this.state.config === null ? null : primaryFirst(this.state.config)
   }
 
   get status(): ReplicaStatus {
-    const { star, config } = this
-    const status = replicaStatus(star.replica)
-    const role = isPrimary(star) ? 'primary' : status.role === 'joining' ? 'joining' : 'backup'
+    const { state, config } = this
+    const status = replicaStatus(state.replica)
+    const role = isPrimary(state) ? 'primary' : status.role === 'joining' ? 'joining' : 'backup'
     return { ...status, role, members: config?.members ?? [], joining: config?.joining ?? null }
   }
 
-  get writesLogged(): number {
-    return this.star.replica.counters.writes
-  }
-
-  restore(records: readonly LogRecord[]): void {
-    restoreReplica(this.star.replica, records, this)
-  }
-
   protected run(event: ReplicaEvent): void {
-    step(this.star, event, this)
+    step(this.state, event, this)
   }
 }

@@ -1,6 +1,5 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
 import { allowBackgroundWork, workInBackground } from '../../chain/background/background.ts'
-import { noChangefeed } from '../../chain/changefeed/changes.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { forgetUnwantedReads, onExpiryQuery, tendVerdicts } from '../../chain/expiry/expiry-reads.ts'
@@ -52,9 +51,8 @@ export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): voi
     case 'cleared-read':
       return onClearedRead(star, event, out)
     case 'returned':
-      return // nobody gets a delegation here
     case 'changes':
-      return out.reply(event.request, noChangefeed(replica.self))
+      return // this protocol does not declare these operations
     case 'write':
       return onWrite(replica, event, out)
     case 'message':
@@ -118,7 +116,6 @@ function adopt(star: PrimaryBackup, config: ChainConfig, out: Outbox): void {
 
 function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
   const { replica } = star
-  if (message.type === 'other') return
   if (message.type === 'config') return adopt(star, message.config, out)
   if (!passesFence(star.config, from, message, out)) return
   if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return

@@ -1,4 +1,4 @@
-/** Shows a quorum to clients as if it were a chain. */
+/** Tells clients who leads a quorum: they send writes to the first member of the newest configuration. */
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type Epoch, type ServerId } from '../../protocol/ids.ts'

@@ -1,7 +1,5 @@
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/limits.ts'
-
-/** The tick of the core, as long as that of a data server. */
-export const QUORUM_TICK_MS = 25
+import { QUORUM_TICK_MS } from '../../protocol/replication.ts'
 
 /**
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases

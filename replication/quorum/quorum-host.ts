@@ -3,9 +3,9 @@
  * that Raft replicates, and each replica applies committed ones to the same kind of store that a chain has.
  * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
  */
-import { noChangefeed } from '../../chain/changefeed/changes.ts'
+
 import { failure, refuseWriteFields } from '../../chain/commands/refusals.ts'
-import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { LogRecord } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
@@ -15,8 +15,6 @@ import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { CodecError } from '../../protocol/codec/fields.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import {
   asEpoch,
@@ -24,28 +22,28 @@ import {
   asSeq,
   asServerId,
   type Millis,
-  NO_EPOCH,
   type Position,
   type RequestId,
-  type ServerId,
   type SessionId,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { QUORUM_TICK_MS } from '../../protocol/replication.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import { type HostedReplica, type HostOptions, OutboxHost } from '../../server/hosting/replica-host.ts'
+import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import { BaseHost, type ProtocolEvent } from '../base-host.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
 import { CommittedWork } from './committed-work.ts'
 import { epochOf, ledBy } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LeaderLease, Loyalty } from './leader-lease.ts'
-import { QUORUM_RAFT_LIMITS, QUORUM_TICK_MS } from './limits.ts'
+import { QUORUM_RAFT_LIMITS } from './limits.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { QuorumReads } from './reads.ts'
 import { atLeast, type Recovered, recover } from './recover.ts'
 import { applied } from './state-machine.ts'
 import { replaceStore, StoreSnapshots } from './store-snapshot.ts'
-import { decodeRaftMessage, encodeRaftMessage } from './wire.ts'
+import { RAFT_MESSAGES } from './wire.ts'
 
 interface QuorumOptions extends HostOptions {
   /** Whether strong reads at the leader use a lease, instead of a round of messages. */
@@ -56,9 +54,9 @@ interface QuorumOptions extends HostOptions {
 /** Ticks in a row after a pause. Further ones are dropped, so that arrived messages come first. */
 const TICKS_AT_ONCE_MAX = 4
 
-type WriteEvent = Extract<ReplicaEvent, { type: 'write' }>
+type WriteEvent = Extract<HostEvent, { type: 'write' }>
 
-export class QuorumHost extends OutboxHost {
+export class QuorumHost extends BaseHost<RaftMessage> {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
   readonly committed = new CommittedWork(this.server.scheduler)
@@ -88,7 +86,7 @@ export class QuorumHost extends OutboxHost {
   #writes = 0
 
   constructor(options: QuorumOptions) {
-    super(options)
+    super(options, RAFT_MESSAGES)
     this.#self = asMemberId(options.self)
     this.#rng = options.rng
     this.#withLease = options.lease
@@ -98,7 +96,7 @@ export class QuorumHost extends OutboxHost {
     this.#snapshots = new StoreSnapshots(this.store, () => this.raft?.log.base.lastIndex ?? 0)
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),
-      release: (position) => super.onStoreFlushed({ epoch: asEpoch(1), seq: asSeq(position) }, NO_EPOCH),
+      release: (position) => this.releaseRecords(position),
     })
   }
 
@@ -117,7 +115,7 @@ export class QuorumHost extends OutboxHost {
     return this.#config ?? this.#group
   }
 
-  get held(): HostedReplica['held'] {
+  get held(): ReplicaHost['held'] {
     const { raft } = this
     const term = raft?.term ?? this.#recovered?.stored.hardState.term ?? 0
     if (term === 0) return null
@@ -125,7 +123,7 @@ export class QuorumHost extends OutboxHost {
     return { epoch: this.config?.epoch ?? epochOf(term), last: raft?.log.last ?? at.seq, commit: at.seq }
   }
 
-  get writesLogged(): number {
+  get writesOrdered(): number {
     return this.#proposalCount
   }
 
@@ -204,7 +202,7 @@ export class QuorumHost extends OutboxHost {
     })
   }
 
-  protected run(event: ReplicaEvent): void {
+  protected run(event: ProtocolEvent<RaftMessage>): void {
     switch (event.type) {
       case 'clock':
         this.#nowMs = event.nowMs
@@ -213,14 +211,11 @@ export class QuorumHost extends OutboxHost {
       case 'tick':
         return this.#onTick()
       case 'message':
-        return this.#onMessage(event.from, event.message)
+        return this.#onMessage(asMemberId(event.from), event.message)
       case 'write':
         return this.#onWrite(event)
       case 'read':
-      case 'cleared-read':
         return this.#reads.onRead(event)
-      case 'changes':
-        return this.reply(event.request, noChangefeed(this.#self))
       case 'durable':
         if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
         return this.#stepped((host) =>
@@ -240,7 +235,8 @@ export class QuorumHost extends OutboxHost {
       case 'peer-down':
         return // Raft knows by itself who is there
       case 'returned':
-        return // nobody gets a delegation here
+      case 'changes':
+        return // this protocol does not declare these operations
       default:
         return unreachable(event)
     }
@@ -272,30 +268,17 @@ export class QuorumHost extends OutboxHost {
       this.#propose(command, null)
   }
 
-  #onMessage(from: ServerId, message: ChainMessage): void {
-    if (message.type !== 'other' || this.#raftHost === null) return
-    const decoded = this.#decoded(from, message.payload)
-    if (decoded === null || !this.#raftHost.raft.voters.includes(asMemberId(from))) return
-    if (!this.mayHeed(decoded)) return
+  #onMessage(from: MemberId, message: RaftMessage): void {
+    if (this.#raftHost?.raft.voters.includes(from) !== true || !this.mayHeed(message)) return
     this.#stepped((host) => {
-      host.step({ type: 'message', from: asMemberId(from), message: decoded })
-      this.#loyalty?.took(host.raft, asMemberId(from), decoded, this.#nowMs)
+      host.step({ type: 'message', from, message })
+      this.#loyalty?.took(host.raft, from, message, this.#nowMs)
     })
   }
 
   /** Whether the core may see a message. The leader's lease depends on this. */
   protected mayHeed(message: RaftMessage): boolean {
     return !this.#withLease || this.#loyalty?.forbids(message, this.#nowMs) === false
-  }
-
-  #decoded(from: ServerId, payload: Uint8Array): RaftMessage | null {
-    try {
-      return decodeRaftMessage(payload)
-    } catch (error) {
-      if (!(error instanceof CodecError)) throw error
-      this.note(`${from} sends what is no message of Raft: ${error.message}`)
-      return null
-    }
   }
 
   #onFlush(): void {
@@ -334,8 +317,8 @@ export class QuorumHost extends OutboxHost {
     const refusal = refuseWriteFields(command, this.limits)
     if (refusal !== null) return this.reply(request, refusal)
     if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
-    const isHis = identity !== null && this.store.results(identity.session)?.owner === owner
-    if (isHis) this.#housekeeping.heard(identity.session, this.#nowMs)
+    const isOwn = identity !== null && this.store.results(identity.session)?.owner === owner
+    if (isOwn) this.#housekeeping.heard(identity.session, this.#nowMs)
     this.#propose({ type: 'write', wallMs: this.wallMs, owner, identity, command }, request)
   }
 
@@ -415,12 +398,7 @@ export class QuorumHost extends OutboxHost {
   // What the core wants.
 
   readonly #user: RaftUser = {
-    send: (to, message) =>
-      this.send(asServerId(to), {
-        type: 'other',
-        epoch: epochOf(message.term),
-        payload: encodeRaftMessage(message),
-      }),
+    send: (to, message) => this.send(asServerId(to), message),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index }) => {
       const asker = this.#askers.get(id) ?? null
@@ -437,7 +415,7 @@ export class QuorumHost extends OutboxHost {
       replaceStore(this.store, payload, meta)
       this.flushStore()
     },
-    touched: () => {}, // the server ends the turn after each step
+    touched: () => {}, // the server flushes after each iteration with a step
     failed: (error) => {
       throw error
     },

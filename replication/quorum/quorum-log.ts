@@ -1,9 +1,10 @@
-/** Stores Raft's records in the data server's log. Each is an `other` record, numbered from 1. */
+/** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
+
 import type { LogRecord } from '../../chain/events.ts'
 import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
-import { asEpoch, asSeq } from '../../protocol/ids.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
+import { encodedRecord } from '../base-host.ts'
 
 /**
  * Makes all earlier records void, except the term and the vote. The store is empty, and the leader will send
@@ -38,7 +39,7 @@ export class QuorumLog implements RecordLog {
     const bytes = new Uint8Array(1 + payload.length)
     bytes[0] = type
     bytes.set(payload, 1)
-    const record = { type: 'other', to: { epoch: EPOCH, seq: asSeq(this.#last) }, payload: bytes } as const
+    const record = encodedRecord(this.#last, bytes)
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
@@ -86,7 +87,7 @@ export class QuorumLog implements RecordLog {
   read(records: readonly LogRecord[]): WalRecord[] {
     let found: WalRecord[] = []
     for (const record of records) {
-      if (record.type !== 'other') continue
+      if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
       this.#last = record.to.seq
       if (type === FORGET) found = found.filter((one) => one.type === RECORD_TYPES['hard-state'])
@@ -95,6 +96,3 @@ export class QuorumLog implements RecordLog {
     return found
   }
 }
-
-/** Positions of these records have no epoch. */
-const EPOCH = asEpoch(1)

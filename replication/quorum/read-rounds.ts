@@ -10,8 +10,8 @@ export interface WaitingRead {
 }
 
 /**
- * Strong reads that wait for an index. Those of one iteration share a question, and the core lets several
- * turns share a round.
+ * Strong reads that wait for an index. Those of one iteration share a request, and the core lets several
+ * iterations share a round.
  */
 export class ReadRounds {
   /** Reads of this iteration, and refused ones. */
@@ -29,7 +29,7 @@ export class ReadRounds {
     this.#gathered.push(read)
   }
 
-  /** Makes the question for the core at the end of an iteration, if there is one. */
+  /** Makes the request for the core at the end of an iteration, if there is one. */
   ask(): ReadId | null {
     if (this.#gathered.length === 0) return null
     const id = asReadId(++this.#ids)

@@ -40,7 +40,7 @@ interface ReadingHost {
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
 export class QuorumReads {
-  /** Counters with the names of a chain's: a question to the leader is a `versionQuery`. */
+  /** Counters with the names of a chain's: a request to the leader is a `versionQuery`. */
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0, barriers: 0, barrierReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
@@ -105,11 +105,11 @@ export class QuorumReads {
   }
 
   /** Called at the end of an iteration. */
-  ask(question: (id: ReadId) => void): void {
+  ask(askRead: (id: ReadId) => void): void {
     const id = this.#rounds.ask()
     if (id === null) return
     this.counters.versionQueries++
-    question(id)
+    askRead(id)
   }
 
   onReady(id: ReadId): void {

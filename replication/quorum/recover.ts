@@ -4,7 +4,7 @@ import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import { RaftStorage, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asTerm } from '../../coordinator/raft/ids.ts'
-import type { HostedReplica } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import { metaOf } from './store-snapshot.ts'
 
@@ -14,7 +14,7 @@ export interface Recovered {
 }
 
 export function recover(
-  { chain, store }: Pick<HostedReplica, 'chain' | 'store'>,
+  { chain, store }: Pick<ReplicaHost, 'chain' | 'store'>,
   log: QuorumLog,
   records: readonly LogRecord[],
 ): Recovered {

@@ -126,8 +126,8 @@ function appliedWrite(
 
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
   const own = store.sessionUse(owner).count
-  const hasPlace = own < shareOf(owner, own, store.sessionCount, limits.sessionsMax)
-  return hasPlace ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
+  const hasRoom = own < shareOf(owner, own, store.sessionCount, limits.sessionsMax)
+  return hasRoom ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
 }
 
 /**

@@ -1,12 +1,16 @@
 /**
- * Raft's messages as bytes of an `other` message. The core's arrays contain numbers, flags, nulls, bytes and
+ * Raft's messages as bytes. The core's arrays contain numbers, flags, nulls, bytes and
  * arrays: each is a byte for its kind, and then the value.
  */
+
 import { fromWire, type RaftMessage, toWire } from '../../coordinator/raft/messages.ts'
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
+import { encodedMessages } from '../base-host.ts'
 
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
+
+export const RAFT_MESSAGES = encodedMessages(encodeRaftMessage, decodeRaftMessage)
 
 export function encodeRaftMessage(message: RaftMessage): Uint8Array {
   const to = beginPayload()

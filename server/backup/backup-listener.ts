@@ -7,7 +7,6 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { newestGiven } from '../../chain/slots/slot-owner.ts'
 import { slotOfStored } from '../../chain/slots/slot-records.ts'
 import { asChainId, asKey, type ChainId, type Key } from '../../protocol/ids.ts'
 import { rangesHave, sumOver } from '../../protocol/slots.ts'
@@ -22,7 +21,7 @@ import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.t
 const BACKUPS_MAX = 2
 /** A client that reads nothing for so long is cut off. */
 const STALLED_MS = 30_000
-/** Time for a question to travel the chain. */
+/** Time for a barrier to travel the chain. */
 const CATCH_UP_MS = 3000
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
@@ -104,8 +103,7 @@ function begin(
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
   // The other chain may have the slots already, and may have acknowledged writes in them.
-  const replica = server.replica(hosted.chain)
-  if (replica !== null && newestGiven(replica) !== null) return `${name} is handing slots over; try again`
+  if (hosted.isHandingOver) return `${name} is handing slots over; try again`
   const snapshot = hosted.store.openSnapshot()
   if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
   const { epoch, seq } = snapshot.applied

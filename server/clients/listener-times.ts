@@ -1,7 +1,7 @@
 /**
  * Measures how long requests take at a listener, by operation and consistency. Reads are many and short, so
  * no clock is read for a single one. A request gets the time at which its batch arrived, and all answers of a
- * turn get the time of its end.
+ * iteration get the time of its end.
  */
 import type { Consistency, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'

@@ -2,8 +2,8 @@
  * Requests of the other listeners of this process. They are handled like those of native clients, and
  * answered by a call.
  */
+
 import { OPERATORS } from '../../protocol/access.ts'
-import { keysOfCommand } from '../../protocol/command-keys.ts'
 import {
   type ChangesCommand,
   type ChangesResult,
@@ -14,11 +14,12 @@ import {
   type WriteCommand,
   type WriteResult,
 } from '../../protocol/commands.ts'
-import { asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
+import { asRequestId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import type { ClusterView } from '../cluster-view.ts'
-import type { HostedReplica } from '../hosting/replica-host.ts'
-import type { Scheduler, WorkQueue } from '../scheduler.ts'
+import type { ServerContext } from '../context.ts'
+import { noReplicaOf } from '../hosting/hosted-replicas.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+import type { WorkQueue } from '../scheduler.ts'
 import { isRead, kindOfRead, kindOfWrite, ListenerTimes, type RequestKind } from './listener-times.ts'
 
 type Result = WriteResult | ReadResult | ChangesResult | Failure
@@ -35,12 +36,9 @@ interface Waiting {
 /** Watches are not measured: they wait as long as nothing changes. */
 const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
-const NO_KEYS: readonly Key[] = []
 
 export class LocalCalls {
-  readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
-  readonly #view: ClusterView
-  readonly #scheduler: Scheduler
+  readonly #server: ServerContext
   /** Takes the reads of asynchronous tasks, such as KEYS, which go on outside of their connection's queue. */
   readonly #tasks: WorkQueue
   readonly times = new ListenerTimes()
@@ -48,11 +46,9 @@ export class LocalCalls {
   /** Local requests count down from zero, those of native clients up. */
   #last = 0
 
-  constructor(replicas: ReadonlyMap<ChainId, HostedReplica>, view: ClusterView, scheduler: Scheduler) {
-    this.#scheduler = scheduler
-    this.#tasks = scheduler.queue()
-    this.#replicas = replicas
-    this.#view = view
+  constructor(server: ServerContext) {
+    this.#server = server
+    this.#tasks = server.scheduler.queue()
   }
 
   get count(): number {
@@ -64,9 +60,9 @@ export class LocalCalls {
    * replica's step: it must not make another call. Call `DataServer.tellTime` first.
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
-    if (this.#scheduler.current === null) return this.#tasks.add(() => this.read(chain, command, done))
-    if (this.#scheduler.current.isAbandoned) return done(ABANDONED)
-    const hosted = this.#hostOf(chain, keysOfCommand(command), done)
+    if (this.#server.scheduler.current === null) return this.#tasks.add(() => this.read(chain, command, done))
+    if (this.#server.scheduler.current.isAbandoned) return done(ABANDONED)
+    const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
     const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
     hosted.step({ type: 'read', request, command, options: STRONG_READ })
@@ -79,45 +75,50 @@ export class LocalCalls {
    * @returns whether the write has its position in the log, so that no later one can overtake it.
    */
   write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
-    const hosted = this.#hostOf(chain, keysOfCommand(command), done)
+    const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return false
-    const before = hosted.writesLogged
+    const before = hosted.writesOrdered
     const request = this.#begin(done as Done, kindOfWrite(command))
     hosted.step({ type: 'write', request, owner: OPERATORS, identity: null, command })
-    return hosted.writesLogged > before
+    return hosted.writesOrdered !== before
   }
 
   /** Asks this server's replica for changes. `done` is as for `read`, and may be called much later. */
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    const hosted = this.#hostOf(chain, NO_KEYS, done)
+    const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
     hosted.step({ type: 'changes', request: this.#begin(done as Done, UNTIMED), command })
   }
 
   #begin(done: Done, kind: RequestKind): RequestId {
     const request = asRequestId(--this.#last)
-    const queue = this.#scheduler.current ?? this.#tasks
+    const queue = this.#server.scheduler.current ?? this.#tasks
     this.#waiting.set(request, { done, kind, stamp: this.times.stamp, queue })
     return request
   }
 
-  #hostOf(chain: ChainId, keys: readonly Key[], done: (result: Failure) => void): HostedReplica | null {
-    const hosted = this.#replicas.get(chain)
-    if (hosted !== undefined && this.#view.owns(chain, keys)) return hosted
-    this.times.failed('WRONG_CHAIN')
-    const message =
-      hosted === undefined ? `no replica of ${chain} is here` : `not all keys belong to ${chain}`
-    this.#end(done, { type: 'failure', code: 'WRONG_CHAIN', message })
+  #hostOf(
+    chain: ChainId,
+    command: ReadCommand | WriteCommand | ChangesCommand,
+    done: (result: Failure) => void,
+  ): ReplicaHost | null {
+    const { replicas, view } = this.#server
+    const hosted = replicas.get(chain) ?? null
+    const refusal = hosted === null ? noReplicaOf(chain) : view.refusalOf(chain, command)
+    if (refusal === null) return hosted
+    this.times.failed(refusal.code)
+    this.#end(done, refusal)
     return null
   }
 
   /** A caller who is sent elsewhere must find in the map where that is. */
   #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
-    // A neighbour may have told a replica in this very turn, and the view would learn that only at its end.
+    // A neighbour may have told a replica in this iteration, and the view would learn that only at its end.
     if (isMoved)
-      for (const { config } of this.#replicas.values()) if (config !== null) this.#view.learnConfig(config)
-    if (isMoved && this.#view.isBetweenMaps) this.#view.afterMove(() => done(result))
+      for (const { config } of this.#server.replicas.values())
+        if (config !== null) this.#server.view.learnConfig(config)
+    if (isMoved && this.#server.view.isBetweenMaps) this.#server.view.afterMove(() => done(result))
     else done(result)
   }
 

@@ -3,12 +3,11 @@
  * reply for each.
  */
 
-import type { Holder } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { mayOver, ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
+import { ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
-import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type {
+  ChangesCommand,
   ChangesResult,
   Failure,
   ReadCommand,
@@ -17,19 +16,14 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
-import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
+import type { ChainId, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
-import type { ClusterView } from '../cluster-view.ts'
-import type { HostedReplica } from '../hosting/replica-host.ts'
-import type { Outgoing } from '../network/outgoing.ts'
-import type { WorkQueue } from '../scheduler.ts'
+import type { ServerContext } from '../context.ts'
+import { noReplicaOf } from '../hosting/hosted-replicas.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { kindOfRead, kindOfWrite, ListenerTimes } from './listener-times.ts'
 import { MapHolders } from './map-holders.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
-import type { SlowHolders } from './slow-holders.ts'
-
-/** Longest client-supplied chain name that we repeat in an error. */
-const NAME_SHOWN = 64
 
 /** One user may have a quarter of the requests waiting that a replica accepts, so that others have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -77,52 +71,33 @@ export class NativeListener {
   readonly #pending = new PendingCalls()
   /** Clients that have been sent the map in this iteration. */
   readonly #redirected = new Set<string>()
-  readonly #view: ClusterView
-  readonly #replicas: ReadonlyMap<ChainId, HostedReplica>
-  readonly #outgoing: Outgoing
-  readonly #status: () => unknown
-  readonly #queueOf: (client: string) => WorkQueue
-  readonly #beginDelegating: () => boolean
-  readonly #slowHolders: SlowHolders
-  #statusOfTurn: string | null = null
+  readonly #server: ServerContext
+  #statusOfIteration: string | null = null
 
-  constructor(options: {
-    view: ClusterView
-    replicas: ReadonlyMap<ChainId, HostedReplica>
-    outgoing: Outgoing
-    status: () => unknown
-    queueOf: (client: string) => WorkQueue
-    /** Called before a client may answer reads by itself. @returns whether it may. */
-    beginDelegating: () => boolean
-    slowHolders: SlowHolders
-  }) {
-    this.mapHolders = new MapHolders(options.view, options.outgoing)
-    this.#view = options.view
-    this.#replicas = options.replicas
-    this.#outgoing = options.outgoing
-    this.#status = options.status
-    this.#queueOf = options.queueOf
-    this.#beginDelegating = options.beginDelegating
-    this.#slowHolders = options.slowHolders
+  constructor(server: ServerContext) {
+    this.#server = server
+    this.mapHolders = new MapHolders(server.view, server.outgoing)
   }
 
   get pendingCount(): number {
     return this.#pending.count
   }
 
-  /** @param principal - the sender. `refusalOf` has already allowed the message. */
+  /** @param principal - who has proved to be the sender. */
   onMessage(client: string, message: ClientMessage, principal: Principal): void {
-    if (message.type === 'returned') return this.#onReturned(client, message, principal)
+    const refusal = principal.member ? null : refusalOf(principal, message)
+    if (refusal !== null) return this.#forbid(client, message.call, refusal)
+    if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
     // This client asks for more than it reads. Its connection is breaking, and the rest of its batch with it.
-    if (this.#outgoing.refuses(client)) return
+    if (this.#server.outgoing.refuses(client)) return
     const { call } = message
     const user = principal.member ? null : waitingUser(principal, message)
     const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
     if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
     switch (message.type) {
       case 'read': {
-        if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
-        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+        const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const { options } = message
         // A client that does not know of moves could miss keys in a scan of all chains.
@@ -133,12 +108,13 @@ export class NativeListener {
         const kind = kindOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
-        const delegates = message.delegate === true && this.#mayDelegate(client, principal, command)
+        const delegates =
+          message.delegate === true && this.#server.delegations.mayGive(client, principal, command)
         hosted.step(delegates ? { holder: { client, call }, ...event } : event)
         return
       }
       case 'write': {
-        const hosted = this.#hostOf(client, call, message.chain, () => keysOfCommand(message.command))
+        const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const [{ identity }, command] = [message, sentBy(principal, message.command)]
         const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
@@ -146,7 +122,7 @@ export class NativeListener {
         return
       }
       case 'changes': {
-        const hosted = this.#hostOf(client, call, message.chain, NO_KEYS)
+        const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const request = this.#pending.add(client, call, 0, 0, user)
         hosted.step({ type: 'changes', request, command: { lastMove: 0, ...message.command } })
@@ -155,7 +131,7 @@ export class NativeListener {
       case 'map-request':
         return this.mapHolders.answer(client, call)
       case 'status-request':
-        return this.#outgoing.toClient(client, {
+        return this.#server.outgoing.toClient(client, {
           type: 'status-reply',
           call,
           json: this.#statusText(),
@@ -163,80 +139,49 @@ export class NativeListener {
     }
   }
 
-  /**
-   * A write waits for the clients that answer reads of its key by themselves. So whoever may only read could
-   * keep writers waiting, and gets no delegation.
-   */
-  #mayDelegate(client: string, principal: Principal, command: ReadCommand): boolean {
-    if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
-    return (
-      (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#beginDelegating()
-    )
-  }
-
-  #onReturned(
-    client: string,
-    { call, chain, key }: ClientMessage & { type: 'returned' },
-    principal: Principal,
-  ): void {
-    if (!principal.member && this.#slowHolders.isOfOtherUser(ownerOf(principal), client)) return
-    this.#slowHolders.returned({ client, call, chain, key })
-    this.#replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
-  }
-
-  /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
-  recall({ client, call }: Holder, chain: ChainId, key: Key): void {
-    this.#slowHolders.recalled({ client, call, chain, key })
-    this.#outgoing.toClient(client, { type: 'recall', call, chain, key })
-  }
-
   /** Returns the same text to all who ask in one iteration, however often they do. */
   #statusText(): string {
-    this.#statusOfTurn ??= JSON.stringify(this.#status())
-    return this.#statusOfTurn
+    this.#statusOfIteration ??= JSON.stringify(this.#server.status())
+    return this.#statusOfIteration
   }
 
   /**
    * Refuses a client that began with another cluster: its address is old, or this server got that address.
    */
   refuseCluster(client: string, messages: readonly ClientMessage[], cluster: string): void {
-    const message = `it belongs to cluster "${this.#view.map.clusterId}", and the client began with "${cluster}"`
+    const message = `it belongs to cluster "${this.#server.view.map.clusterId}", and the client began with "${cluster}"`
     for (const { call } of messages)
-      if (!this.#outgoing.refuses(client))
+      if (!this.#server.outgoing.refuses(client))
         this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })
   }
 
-  /** Tells a user that he may not do what he asked for. */
-  forbid(client: string, call: number, message: string): void {
-    if (!this.#outgoing.refuses(client))
+  /** Tells a user that the request is not allowed. */
+  #forbid(client: string, call: number, message: string): void {
+    if (!this.#server.outgoing.refuses(client))
       this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message })
   }
 
-  #hostOf(client: string, call: number, chain: ChainId, keys: () => readonly Key[]): HostedReplica | null {
-    const hosted = this.#replicas.get(chain)
-    if (hosted === undefined) {
-      this.#fail(client, call, {
-        type: 'failure',
-        code: 'WRONG_CHAIN',
-        message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
-      })
-      return null
-    }
-    if (!this.#view.owns(chain, keys())) {
-      this.#fail(client, call, {
-        type: 'failure',
-        code: 'WRONG_CHAIN',
-        message: `not all keys belong to ${chain}`,
-      })
-      return null
-    }
-    return hosted
+  /** Returns the replica that is to take a command. Null: the client has been told why there is none. */
+  #hostOf(
+    client: string,
+    {
+      call,
+      chain,
+      command,
+    }: { call: number; chain: ChainId; command: ReadCommand | WriteCommand | ChangesCommand },
+  ): ReplicaHost | null {
+    const { replicas, view } = this.#server
+    const hosted = replicas.get(chain) ?? null
+    const refusal = hosted === null ? noReplicaOf(chain) : view.refusalOf(chain, command)
+    if (refusal === null) return hosted
+    this.#fail(client, call, refusal)
+    return null
   }
 
   later(request: RequestId, piece: () => void): void {
     const pending = this.#pending.get(request)
     if (pending === null) return
-    this.#queueOf(pending.client).add(() => {
+    this.#server.incoming.queueOf(pending.client).add(() => {
       if (this.isWanted(request)) piece()
     })
   }
@@ -244,7 +189,7 @@ export class NativeListener {
   /** Whether anybody waits for this answer. */
   isWanted(request: RequestId): boolean {
     const pending = this.#pending.get(request)
-    return pending !== null && !this.#outgoing.refuses(pending.client)
+    return pending !== null && !this.#server.outgoing.refuses(pending.client)
   }
 
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
@@ -253,43 +198,41 @@ export class NativeListener {
     const { client, call } = pending
     if (result.type === 'failure') return this.#fail(client, call, result)
     const refusal = pending.user?.refusal() ?? null
-    if (refusal !== null) return this.forbid(client, call, refusal)
+    if (refusal !== null) return this.#forbid(client, call, refusal)
     // Do not count the time of a watch, because it says nothing about this server.
     if (result.type === 'changes')
-      return this.#outgoing.toClient(client, { type: 'changes-reply', call, result })
+      return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
     this.times.answered(pending.kind, pending.stamp)
     if (result.type === 'values' || result.type === 'page') {
       // Many reads that waited for the tail may be answered at once.
-      if (this.#outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
-      this.#outgoing.toClient(client, { type: 'read-reply', call, result })
-    } else this.#outgoing.toClient(client, { type: 'write-reply', call, result })
+      if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+      this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
+    } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
   }
 
-  /** Sends an error. The first redirect that a client gets in a turn carries the map. */
+  /** Sends an error. The first redirect that a client gets in an iteration carries the map. */
   #fail(client: string, call: number, failure: Failure): void {
     // The client would come back here, or ask a chain that does not have the slots yet.
-    if (failure.code === 'WRONG_CHAIN' && this.#view.isBetweenMaps)
-      return this.#view.afterMove(() => this.#fail(client, call, failure))
+    if (failure.code === 'WRONG_CHAIN' && this.#server.view.isBetweenMaps)
+      return this.#server.view.afterMove(() => this.#fail(client, call, failure))
     this.times.failed(failure.code)
     // A watch can go on across a move of slots once its client knows of it.
     const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
     const redirects = needsMap && !this.#redirected.has(client)
     if (redirects) this.#redirected.add(client)
-    const map = redirects ? this.#view.map : null
-    this.#outgoing.toClient(client, { type: 'failed', call, failure, map })
+    const map = redirects ? this.#server.view.map : null
+    this.#server.outgoing.toClient(client, { type: 'failed', call, failure, map })
   }
 
   endIteration(): void {
     if (this.#redirected.size > 0) this.#redirected.clear()
-    this.#statusOfTurn = null
+    this.#statusOfIteration = null
   }
 
   /** Forgets a client whose connection is gone. Its requests may still take effect. */
   onClientDown(client: string): void {
     this.#pending.forgetClient(client)
     this.mapHolders.forget(client)
-    this.#outgoing.forgetClient(client)
+    this.#server.outgoing.forgetClient(client)
   }
 }
-
-const NO_KEYS = (): readonly Key[] => []

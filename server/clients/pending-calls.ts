@@ -20,19 +20,19 @@ export interface WaitingUser {
   readonly principal: Principal
   /** How much of the user's share this request takes. */
   readonly weight: number
-  /** Returns why the user may no longer be told the answer; null: he may. */
+  /** Returns why the user may no longer be told the answer; null: the user may. */
   refusal(): string | null
 }
 
-const PLACES = 4096
+const RING_SIZE = 4096
 
 /**
- * Requests that replicas work on. Nearly all end in the order in which they began, so most need only a place
+ * Requests that replicas work on. Nearly all end in the order in which they began, so most need only an index
  * in a ring. A map would cost a tenth of a read's time.
  */
 export class PendingCalls {
-  readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(PLACES).fill(null)
-  /** Requests whose place in the ring was still taken. */
+  readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
+  /** Requests whose index in the ring was still taken. */
   readonly #others = new ShortLivedMap<RequestId, PendingCall>()
   readonly #users = new ShortLivedMap<Principal, number>()
   #requests = 0
@@ -42,7 +42,7 @@ export class PendingCalls {
     return this.#count
   }
 
-  /** Returns how much a user has waiting in all of his connections. */
+  /** Returns how much a user has waiting in all connections. */
   weightOf(principal: Principal): number {
     return this.#users.get(principal) ?? 0
   }
@@ -55,17 +55,17 @@ export class PendingCalls {
     user: WaitingUser | null = null,
   ): RequestId {
     const request = asRequestId(++this.#requests)
-    const place = request % PLACES
+    const index = request % RING_SIZE
     this.#count++
     if (user !== null) this.#users.set(user.principal, this.weightOf(user.principal) + user.weight)
-    if (this.#ring[place] === null) this.#ring[place] = { request, client, call, kind, stamp, user }
+    if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user }
     else this.#others.set(request, { request, client, call, kind, stamp, user })
     return request
   }
 
   /** Returns null if the client has gone. */
   get(request: RequestId): PendingCall | null {
-    const pending = this.#ring[request % PLACES] ?? null
+    const pending = this.#ring[request % RING_SIZE] ?? null
     return pending?.request === request ? pending : (this.#others.get(request) ?? null)
   }
 
@@ -74,7 +74,7 @@ export class PendingCalls {
     if (pending === null) return null
     this.#count--
     if (pending.user !== null) this.#relieve(pending.user)
-    if (this.#ring[request % PLACES] === pending) this.#ring[request % PLACES] = null
+    if (this.#ring[request % RING_SIZE] === pending) this.#ring[request % RING_SIZE] = null
     else this.#others.delete(request)
     return pending
   }

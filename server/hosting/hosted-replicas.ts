@@ -1,19 +1,29 @@
-import type { ReplicaEvent } from '../../chain/events.ts'
-import { ownKeyCount } from '../../chain/slots/slot-owner.ts'
-import type { Replica } from '../../chain/state.ts'
+import { noPrograms } from '../../chain/programs/programs.ts'
+import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
+import type { Failure } from '../../protocol/commands.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
 import type { HostedReplicaStatus } from '../../protocol/status.ts'
-import type { DataServerPorts } from '../ports.ts'
-import type { ChainLog } from '../storage/chain-log.ts'
-import { type HostedReplica, ReplicaHost } from './replica-host.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { ServerContext } from '../context.ts'
+import type { DataServerPorts, StoredRecord } from '../ports.ts'
+import { DeferredStore } from '../storage/deferred-store.ts'
+import type { HostEvent, ReplicaHost } from './replica-host.ts'
 
 /** Bytes of one chain's changes that may wait for the disk of its store. */
 const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
+/** Longest client-supplied chain name that we repeat in an error. */
+const NAME_SHOWN = 64
 
-/** The replicas of a data server, by chain. They learn the time and the server's lease only from here. */
-export class HostedReplicas extends Map<ChainId, HostedReplica> {
+/**
+ * The replicas of a data server, by chain. It opens and removes them, and they learn the time and the
+ * server's lease only from here.
+ */
+export class HostedReplicas extends Map<ChainId, ReplicaHost> {
+  readonly #server: ServerContext
   readonly #clock: DataServerPorts['clock']
+  #incarnation: Incarnation
   #lease = asMillis(0)
   /** Whether this incarnation has had a lease, and its session is not known to be gone. */
   #isAdmitted = false
@@ -23,13 +33,128 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   /** False from the loss of the session until the next incarnation begins. */
   #alive = true
 
-  constructor(clock: DataServerPorts['clock']) {
+  constructor(server: ServerContext) {
     super()
-    this.#clock = clock
+    this.#server = server
+    this.#clock = server.ports.clock
+    this.#incarnation = server.options.incarnation
+  }
+
+  // Opening and removing.
+
+  /** Opens every chain that has a store or records here. @throws if a store cannot be opened. */
+  restore(records: Iterable<StoredRecord>): void {
+    const { log, ports, view } = this.#server
+    const byChain = log.collect(records)
+    for (const chain of new Set([...byChain.keys(), ...ports.storedChains()])) {
+      if (view.isRemoved(chain)) {
+        this.remove(chain)
+        continue
+      }
+      const hosted = this.#open(chain)
+      hosted.restore(byChain.get(chain) ?? [])
+      noteUnread(hosted, ports.logger)
+    }
   }
 
   /**
-   * Tells every replica what time it is. A batch is handled only after this: a lease that lives at that
+   * Takes a configuration from the coordinators, and opens the replica if this server has a part in the
+   * chain. If the store cannot be opened, the storage has failed.
+   *
+   * @param reason - why the manager wrote it, for the log.
+   */
+  adopt(config: ChainConfig, reason: string | null): void {
+    const { id, view } = this.#server
+    const { chain } = config
+    if (view.isRemoved(chain)) return
+    const hasPart = memberOf(config, id) !== null || config.joining?.server === id
+    if (hasPart && !this.has(chain)) {
+      if (this.isDiskFull) return this.#refuseForRoom(config)
+      this.#tryOpen(chain)
+    }
+    if (this.has(chain)) this.stepChain(chain, { type: 'config', config, reason })
+    else if (config.removed) this.remember(config)
+  }
+
+  /**
+   * Writes down a configuration that a replica obeys. This must happen before any message leaves that was
+   * made under it: whoever asks all members of a chain then misses no configuration that counted.
+   */
+  remember(config: ChainConfig): void {
+    const server = this.#server
+    server.view.learnConfig(config) // a peer may have brought it while the coordinators are away
+    try {
+      if (server.storageError === null) server.ports.memory?.learn(config)
+    } catch (error) {
+      server.failStorage(asError(error))
+    }
+  }
+
+  /** Deletes the replica of a removed chain. If a crash interrupts that, the next start does it again. */
+  remove(chain: ChainId): void {
+    const { view, log, ports } = this.#server
+    if (!view.isRemoved(chain)) return
+    const closed = this.get(chain)?.store.close()
+    this.delete(chain)
+    log.forget(chain)
+    if (closed === undefined) return ports.deleteStore(chain)
+    closed.then(() => ports.deleteStore(chain)).catch((error) => this.#server.failStorage(asError(error)))
+  }
+
+  /** Whether the disk has no room for another chain. */
+  get isDiskFull(): boolean {
+    const disk = this.#server.ports.disk?.()
+    return disk !== undefined && disk.freeBytes < disk.reserveBytes
+  }
+
+  /** Lets the manager choose another server. The chains that this one serves go on. */
+  #refuseForRoom({ chain, epoch }: ChainConfig): void {
+    const { id, ports, options } = this.#server
+    ports.logger.error({ chain, ...ports.disk?.() }, `no room on the disk: ${chain} is refused. Make room`)
+    options.onReport(chain, {
+      server: id,
+      incarnation: this.#incarnation,
+      epoch,
+      suspects: null,
+      state: 'failed',
+    })
+  }
+
+  #tryOpen(chain: ChainId): void {
+    try {
+      this.#open(chain)
+    } catch (error) {
+      this.#server.failStorage(asError(error))
+    }
+  }
+
+  /** Makes a replica, and tells it what the others know of lease and session. */
+  #open(chain: ChainId): ReplicaHost {
+    const server = this.#server
+    const { protocol, limits = {}, programRunner = noPrograms } = server.options
+    const store = server.ports.openStore(chain, {
+      onFlushed: (applied, memberEpoch) => this.get(chain)?.onStoreFlushed(applied, memberEpoch),
+      onFailure: (error) => server.failStorage(error),
+    })
+    const hosted = protocol.makeHost({
+      chain,
+      self: server.id,
+      incarnation: this.#incarnation,
+      store: new DeferredStore(store),
+      limits,
+      programRunner,
+      server,
+    })
+    this.set(chain, hosted)
+    this.stepChain(chain, { type: 'lease', untilMs: this.#lease })
+    if (!this.#alive) this.stepChain(chain, { type: 'session-lost' })
+    return hosted
+  }
+
+  // Time and events.
+
+  /**
+   * Tells every replica what time it is. A batch is handled only after this: a lease that is valid at that
    * moment covers all reads of the batch, however long the process is paused before it answers them.
    */
   tellTime(): Millis {
@@ -39,25 +164,36 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
     return nowMs
   }
 
-  /** Gives one replica an event that came in no batch, and the time with it. */
-  step(hosted: HostedReplica, event: ReplicaEvent): void {
-    const nowMs = asMillis(this.#clock.nowMs())
-    hosted.setClock(nowMs, asMillis(this.#clock.wallMs))
-    hosted.step(event)
+  /** Returns the replica of a chain after telling it the time, for something that came in no batch. */
+  atPresentTime(chain: ChainId): ReplicaHost | undefined {
+    const hosted = this.get(chain)
+    hosted?.setClock(asMillis(this.#clock.nowMs()), asMillis(this.#clock.wallMs))
+    return hosted
   }
 
   /** Gives an event to the replica of a chain, if there is one here. */
-  stepChain(chain: ChainId, event: ReplicaEvent): void {
-    const hosted = this.get(chain)
-    if (hosted !== undefined) this.step(hosted, event)
+  stepChain(chain: ChainId, event: HostEvent): void {
+    this.atPresentTime(chain)?.step(event)
   }
 
-  /** Takes a new replica, and tells it what the others know of lease and session. */
-  add(hosted: HostedReplica): void {
-    this.set(hosted.chain, hosted)
-    this.step(hosted, { type: 'lease', untilMs: this.#lease })
-    if (!this.#alive) this.step(hosted, { type: 'session-lost' })
+  stepAll(event: HostEvent): void {
+    for (const chain of this.keys()) this.stepChain(chain, event)
   }
+
+  /** Tells each replica how far the log has made its entries durable. */
+  confirmDurable(): void {
+    for (const [chain, { position, rewrites }] of this.#server.log.takeDurable(this.#keepsUp))
+      this.stepChain(chain, { type: 'durable', position, rewrites })
+  }
+
+  /**
+   * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
+   * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
+   */
+  readonly #keepsUp = (chain: ChainId): boolean =>
+    (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
+
+  // Lease and session.
 
   renewLease(untilMs: Millis): void {
     if (this.#lease > 0) {
@@ -83,37 +219,19 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   }
 
   beginIncarnation(incarnation: Incarnation): void {
+    this.#incarnation = incarnation
     this.#alive = true
     this.stepAll({ type: 'incarnation', incarnation })
   }
 
-  /** Tells each replica how far the log has made its entries durable. */
-  confirmDurable(log: ChainLog): void {
-    for (const [chain, { position, rewrites }] of log.takeDurable(this.#keepsUp))
-      this.stepChain(chain, { type: 'durable', position, rewrites })
+  get incarnation(): Incarnation {
+    return this.#incarnation
   }
 
-  /**
-   * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
-   * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
-   */
-  readonly #keepsUp = (chain: ChainId): boolean =>
-    (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
-
-  /** Returns the core of a chain's replica; null: there is none here, or another protocol keeps the copy. */
-  replica(chain: ChainId): Replica | null {
-    const hosted = this.get(chain)
-    return hosted instanceof ReplicaHost ? hosted.replica : null
-  }
-
-  keyCount(chain: ChainId): number | null {
-    const replica = this.replica(chain)
-    if (replica === null) return this.get(chain)?.store.keyCount ?? null
-    return ownKeyCount(replica)
-  }
+  // What the replicas report.
 
   get holds(): ServerRegistration['holds'] {
-    const holds: Record<ChainId, NonNullable<HostedReplica['held']>> = {}
+    const holds: Record<ChainId, NonNullable<ReplicaHost['held']>> = {}
     for (const [chain, { held }] of this) if (held !== null) holds[chain] = held
     return holds
   }
@@ -143,8 +261,21 @@ export class HostedReplicas extends Map<ChainId, HostedReplica> {
   get haveReaders(): boolean {
     return [...this.values()].some(({ hasReaders }) => hasReaders)
   }
+}
 
-  stepAll(event: ReplicaEvent): void {
-    for (const hosted of this.values()) this.step(hosted, event)
-  }
+export const noReplicaOf = (chain: ChainId): Failure => ({
+  type: 'failure',
+  code: 'WRONG_CHAIN',
+  message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
+})
+
+/**
+ * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
+ */
+export function noteUnread({ chain, status: { unread } }: ReplicaHost, logger: Logger): void {
+  if (!unread) return
+  logger.error(
+    { event: 'unreadable', chain, seq: unread.seq },
+    `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
+  )
 }

@@ -7,7 +7,7 @@ interface Link {
   /** Chains that have more to send, the one that has waited longest first. */
   readonly waiting: Set<ChainId>
   /** The only chain that may send while others wait. */
-  iteration: ChainId | null
+  entitled: ChainId | null
 }
 
 /**
@@ -47,7 +47,7 @@ export class LinkShares {
   #link(to: ServerId): Link {
     let link = this.#links.get(to)
     if (link === undefined) {
-      link = { onWay: new Map(), bytes: 0, waiting: new Set(), iteration: null }
+      link = { onWay: new Map(), bytes: 0, waiting: new Set(), entitled: null }
       this.#links.set(to, link)
     }
     return link
@@ -59,8 +59,8 @@ export class LinkShares {
    */
   maySend(chain: ChainId, to: ServerId): boolean {
     const link = this.#link(to)
-    const isNext = link.waiting.size === 0 || link.iteration === chain
-    link.iteration = null
+    const isNext = link.waiting.size === 0 || link.entitled === chain
+    link.entitled = null
     if (isNext && link.bytes < this.#bytesMax) return true
     link.waiting.add(chain)
     return false
@@ -69,12 +69,12 @@ export class LinkShares {
   /** Returns a chain that has waited and may send now; null if there is none, or no room. */
   next(): ChainId | null {
     for (const link of this.#links.values()) {
-      link.iteration = null
+      link.entitled = null
       if (link.waiting.size === 0) continue
       const [chain] = link.waiting
       if (chain === undefined || link.bytes >= this.#bytesMax) continue
       link.waiting.delete(chain)
-      link.iteration = chain
+      link.entitled = chain
       return chain
     }
     return null

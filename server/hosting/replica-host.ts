@@ -1,110 +1,40 @@
-/** Runs the cores of replicas in a data server. */
-
-import { replicaStatus } from '../../chain/configuration.ts'
-import type { DeferredEvent, Holder, LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
+/**
+ * The contract between a data server and a replication protocol. The server owns sockets, disk, clock and
+ * membership. The protocol decides what is stored, sent and answered. The server assumes no leader, no lease
+ * and no order of writes: it knows only this file, and the traits in protocol/replication.ts.
+ *
+ * A group of replicas is called a chain here, whichever protocol keeps it.
+ */
+import type { Holder, LogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { restoreReplica } from '../../chain/recovery/restore.ts'
-import { bytesOnWay } from '../../chain/recovery/snapshot-outgoing.ts'
-import { isDamaged } from '../../chain/recovery/unreadable.ts'
-import { createReplica, type Replica } from '../../chain/state.ts'
-import { step } from '../../chain/step.ts'
-import type { Addressee, ChainConfig } from '../../protocol/chain-config.ts'
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { ReplicaReport, Replication, ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
-import { entryBytes } from '../../protocol/entry.ts'
-import {
-  asEpoch,
-  type ChainId,
-  type Epoch,
-  type Incarnation,
-  type Key,
-  type Millis,
-  NO_SEQ,
-  type Position,
-  type RequestId,
-  type Seq,
-  type ServerId,
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
+import type { ChangesCommand, ReadCommand, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
+import type {
+  ChainId,
+  Epoch,
+  Incarnation,
+  Key,
+  Millis,
+  Position,
+  RequestId,
+  Seq,
+  ServerId,
 } from '../../protocol/ids.ts'
+import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
+import type { ProtocolTraits } from '../../protocol/replication.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { Logger } from '../../runtime/logger.ts'
-import type { Scheduler } from '../scheduler.ts'
-import type { ChainLog } from '../storage/chain-log.ts'
+import type { ServerContext } from '../context.ts'
 import type { DeferredStore } from '../storage/deferred-store.ts'
-import type { LinkShares } from './link-shares.ts'
 
-/** A new entry is written to the log, sent to the successor, and applied to the store. */
-const ENTRY_COPIES = 3
-
-/** Answers requests that came in by one of the server's listeners. */
-export interface Answers {
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
-  /** Returns whether anybody still waits for this answer. */
-  isWanted(request: RequestId): boolean
-  /** Goes on with a request when the scheduler gives its connection time, unless nobody wants it by then. */
-  later(request: RequestId, piece: () => void): void
-  /** Asks a client to return a delegation. Absent: this listener delegates nothing. */
-  recall?(holder: Holder, chain: ChainId, key: Key): void
+export interface ReplicationProtocol extends ProtocolTraits {
+  readonly makeHost: MakeHost
 }
 
-/** The parts of a data server that its replicas use directly. */
-export interface HostServer {
-  readonly iteration: { touch(hosted: HostedReplica): void; readonly hasTime: boolean }
-  readonly scheduler: Scheduler
-  readonly log: Pick<ChainLog, 'append' | 'onStoreFlushed'>
-  /** Takes messages for other servers until the turn ends. */
-  readonly peers: { toServer(to: ServerId, chain: ChainId, message: ChainMessage): void }
-  /** Sends a message to a replica of another chain: the one at this server, or the chain's head. */
-  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void
-  /** Whether the log is synced before anything in it counts as durable. */
-  isSynced(): boolean
-  /** Limits what all chains together have on the way to another server. */
-  readonly shares: LinkShares
-  /** Answers native clients. Their requests have numbers above zero. */
-  readonly clients: Answers
-  /** Answers the other listeners of this process. Their requests have numbers below zero. */
-  readonly local: Answers
-  readonly logger: Logger
-  readonly onReport: (chain: ChainId, report: ReplicaReport) => void
-  readonly onStorageFailed: (error: Error) => void
-  /** Ends the process: an error that nobody expects was thrown outside of any call. */
-  readonly onBug: (error: unknown) => void
-}
-
-/**
- * One replica at work in a data server, whichever protocol replicates it. The server gives it what arrived in
- * a turn, and then ends the turn.
- */
-export interface HostedReplica {
-  readonly chain: ChainId
-  readonly store: DeferredStore
-  /** The configuration as peers and clients are told it; null until there is one. */
-  readonly config: ChainConfig | null
-  /**
-   * What the disk holds for the manager to know; null if it must not count (see `ServerRegistration.holds`).
-   */
-  readonly held: ServerRegistration['holds'][ChainId] | null
-  readonly status: ReplicaStatus
-  /** A count that grows whenever a write gets its position in the log. */
-  readonly writesLogged: number
-  /** Whether nothing has changed since the last tick, and the next one may come late. Absent: it may not. */
-  readonly isIdle?: boolean
-  /** Whether a read, or a question on behalf of one, has come lately. */
-  readonly hasReaders?: boolean
-  /** Takes the records of the log, before any other call. */
-  restore(records: readonly LogRecord[]): void
-  /** Tells the core what time it is, which causes nothing by itself. */
-  setClock(nowMs: Millis, wallMs: Millis): void
-  step(event: ReplicaEvent): void
-  /**
-   * Ends the turn. Messages that the flush itself causes, such as a reply to oneself, leave with the turn.
-   */
-  flush(): void
-  /** The store would survive a power cut up to here, and so would this `memberEpoch`. */
-  onStoreFlushed(applied: Position, memberEpoch: Epoch): void
-}
+/** Makes the host of one replica. It is called once for each chain that the server has a part in. */
+export type MakeHost = (options: HostOptions) => ReplicaHost
 
 export interface HostOptions {
   readonly chain: ChainId
@@ -113,217 +43,119 @@ export interface HostOptions {
   readonly store: DeferredStore
   readonly limits: Partial<ChainLimits>
   readonly programRunner: ProgramRunner
-  readonly server: HostServer
+  readonly server: ServerContext
 }
 
-export type MakeHost = (options: HostOptions) => HostedReplica
-
 /**
- * The outbox of one replica's core: what the core wants goes straight to the part of the server that does it.
+ * Runs one replica in a data server. `BaseHost` in replication/ does the part that all protocols share.
+ *
+ * The server promises:
+ * 1. If the disk held something of this chain at the start, `restore` gets its records before any event but
+ *    `lease`.
+ * 2. `setClock` is called after an event has arrived, and before it is handled. So a lease that is valid by
+ *    that time covers the event, however long the process is paused afterwards.
+ * 3. The messages of one peer arrive in order and at most once. A link that breaks may lose any of them.
+ * 4. A request is of a declared operation, and its keys belong to this chain as far as the server knows. It
+ *    may come to any member, because clients have old maps.
+ * 5. A host that has called `iteration.touch` gets one `flush` at the end of the iteration. Then its messages
+ *    leave, and only then are its records synced.
+ *
+ * The host promises:
+ * 1. It answers each request exactly once, unless nobody waits for the answer any more. A member that does
+ *    not take this kind of request answers with a failure that makes the client fetch the map.
+ * 2. No answer and no message relies on a record before a `durable` event has covered that record.
+ * 3. It acknowledges nothing after `storage-failed`.
+ * 4. It never blocks. Long work is cut into pieces for the scheduler.
+ * 5. It throws only for a bug. The process ends then.
  */
-export abstract class OutboxHost implements HostedReplica, Outbox {
+export interface ReplicaHost {
   readonly chain: ChainId
+  /** The committed keys of this replica. Backups and the operator's tools read it. */
   readonly store: DeferredStore
-  protected readonly server: HostServer
-  #touched = false
-  /** Whether its background work has had to wait for the next iteration. */
-  #isPostponed = false
-  #ticksSinceRead = 0
+  /**
+   * The members as clients are to see them; null until they are known. The epoch must grow with each change.
+   * The server writes it to the disk before any message of the iteration leaves.
+   */
+  readonly config: ChainConfig | null
+  /** What the manager may count on if all members are lost; null: nothing (`ServerRegistration.holds`). */
+  readonly held: ServerRegistration['holds'][ChainId] | null
+  readonly status: ReplicaStatus
+  /** The number of keys that clients see; null: it is not known at present. */
+  readonly keyCount: number | null
+  /** Whether a read has come lately. While none has, the server may block for a quick disk. */
+  readonly hasReaders: boolean
 
-  constructor(options: HostOptions) {
-    this.chain = options.chain
-    this.store = options.store
-    this.server = options.server
-  }
+  restore(records: readonly LogRecord[]): void
+  /** Tells the time, which causes nothing by itself. */
+  setClock(nowMs: Millis, wallMs: Millis): void
+  step(event: HostEvent): void
+  /** Takes a message from a server of this cluster, which need not be a member of this chain. */
+  receive(from: ServerId, message: ReplicaMessage): void
+  /** Sends in one batch what the events of this iteration have caused. */
+  flush(): void
+  /** The store would survive a power cut up to here, so the host may release the records that it covers. */
+  onStoreFlushed(applied: Position, memberEpoch: Epoch): void
 
-  abstract readonly config: ChainConfig | null
-  abstract readonly held: HostedReplica['held']
-  abstract readonly status: ReplicaStatus
-  abstract readonly writesLogged: number
-  abstract restore(records: readonly LogRecord[]): void
-  /** Makes one step of the core. */
-  protected abstract run(event: ReplicaEvent): void
+  // The rest is optional. It lets the server save work, or show more.
 
-  setClock(nowMs: Millis, wallMs: Millis): void {
-    this.run({ type: 'clock', nowMs, wallMs })
-  }
-
-  get hasReaders(): boolean {
-    return this.#ticksSinceRead < 2
-  }
-
-  step(event: ReplicaEvent): void {
-    if (event.type === 'tick') this.#ticksSinceRead++
-    else if (event.type === 'read' || (event.type === 'message' && event.message.type === 'version-query'))
-      this.#ticksSinceRead = 0
-    this.run(event)
-    this.#touch()
-  }
-
-  #touch(): void {
-    if (this.#touched) return
-    this.#touched = true
-    this.server.iteration.touch(this)
-  }
-
-  onStoreFlushed(applied: Position, memberEpoch: Epoch): void {
-    this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
-  }
-
-  flush(): void {
-    this.run({ type: 'flush' })
-    this.#touched = false
-    if (this.#isPostponed) this.#touch()
-    this.#isPostponed = false
-  }
-
-  mayWork(): boolean {
-    this.#isPostponed = !this.server.iteration.hasTime
-    return !this.#isPostponed
-  }
-
-  persist(record: LogRecord): void {
-    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * entryBytes(record.entry))
-    this.server.log.append(this.chain, record)
-  }
-
-  send(to: ServerId, message: ChainMessage): void {
-    this.server.peers.toServer(to, this.chain, message)
-  }
-
-  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
-    this.server.tellChain(chain, to, message)
-  }
-
-  isSynced(): boolean {
-    return this.server.isSynced()
-  }
-
-  isWanted(request: RequestId): boolean {
-    return this.#askersOf(request).isWanted(request)
-  }
-
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
-    this.#askersOf(request).reply(request, result)
-  }
-
-  defer(event: DeferredEvent): void {
-    this.later(event.request, () => this.step(event))
-  }
-
-  later(request: RequestId, piece: () => void): void {
-    this.#askersOf(request).later(request, piece)
-  }
-
-  recall(holder: Holder, key: Key): void {
-    this.server.clients.recall?.(holder, this.chain, key)
-  }
-
-  #askersOf(request: RequestId): Answers {
-    return request < 0 ? this.server.local : this.server.clients
-  }
-
-  report(report: ReplicaReport): void {
-    this.server.onReport(this.chain, report)
-  }
-
-  flushStore(): void {
-    this.store
-      .flush()
-      .then(() => this.config?.removed || this.step({ type: 'store-flushed' }), this.server.onStorageFailed)
-      .catch(this.server.onBug)
-  }
-
-  note(text: string): void {
-    this.server.logger.info({ chain: this.chain }, text)
-  }
+  /**
+   * A count that grows during a `write` event if no later write can overtake that one. A pipeline then goes
+   * on without waiting for the answer. Absent: writes are not ordered before they are answered.
+   */
+  readonly writesOrdered?: number
+  /** Whether nothing has changed since the last tick, so that the next one may come late. */
+  readonly isIdle?: boolean
+  /** How many keys clients may read from their caches on behalf of this replica. */
+  readonly delegationCount?: number
+  /** How many configurations this replica has adopted since the process started. */
+  readonly configurationCount?: number
+  /** Whether the store may be out of date for slots that another chain is taking over. */
+  readonly isHandingOver?: boolean
+  /** Returns the size of the value that a write would find now; -1: the key is absent; null: unknown. */
+  newestSize?(key: Key): number | null
 }
 
-/** Runs the core of one chain's replica. */
-export class ReplicaHost extends OutboxHost {
-  readonly replica: Replica
-  /** The state just before the last tick. */
-  #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
-  #wasIdle = false
-
-  constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
-    super(options)
-    this.replica = createReplica(options)
-  }
-
-  get config(): ChainConfig | null {
-    return this.replica.config
-  }
-
-  get held(): HostedReplica['held'] {
-    return heldBy(this.replica)
-  }
-
-  get status(): ReplicaStatus {
-    return replicaStatus(this.replica)
-  }
-
-  get writesLogged(): number {
-    return this.replica.counters.writes
-  }
-
-  restore(records: readonly LogRecord[]): void {
-    restoreReplica(this.replica, records, this)
-  }
-
-  get isIdle(): boolean {
-    return this.#wasIdle && this.#isUnchanged
-  }
-
-  get #isUnchanged(): boolean {
-    const { log, config } = this.replica
-    return this.#ticked?.last === log.last && this.#ticked.config === config && waitsForNothing(this.replica)
-  }
-
-  protected run(event: ReplicaEvent): void {
-    if (event.type === 'tick') {
-      this.#wasIdle = this.#isUnchanged && !expiresSoon(this.replica)
-      this.#ticked = { last: this.replica.log.last, config: this.replica.config }
+/** What a server tells a replica. A protocol ignores the events that mean nothing to it. */
+export type HostEvent =
+  | {
+      readonly type: 'read'
+      readonly request: RequestId
+      readonly command: ReadCommand
+      readonly options: ReadOptions
+      /** The client that asks for a delegation of the key. Only with the operation `delegations`. */
+      readonly holder?: Holder
     }
-    step(this.replica, event, this)
-  }
-
-  override flush(): void {
-    super.flush()
-    this.#noteOnWay()
-  }
-
-  maySend(to: ServerId): boolean {
-    this.#noteOnWay()
-    return this.server.shares.maySend(this.chain, to)
-  }
-
-  #noteOnWay(): void {
-    const { downstream } = this.replica
-    this.server.shares.note(
-      this.chain,
-      downstream?.server ?? null,
-      downstream === null ? 0 : bytesOnWay(downstream),
-    )
-  }
-}
-
-/**
- * Returns what a registration may say about a replica's disk. Null if the replica never served or is no whole
- * copy.
- */
-export function heldBy(replica: Replica): HostedReplica['held'] {
-  const { store, log, incoming } = replica
-  if (store.meta.memberEpoch === 0 || incoming !== null) return null
-  // A chain that was served but never written to must also come back after a power cut.
-  const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
-  const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
-  return isDamaged(replica) ? { ...held, unreadable: replica.unread?.seq ?? NO_SEQ } : held
-}
-
-/** @throws {Error} the protocol is not the chain's, so that `makeHost` must bring it. */
-export function chainHosts(replication: Replication): MakeHost {
-  if (replication === 'craq') return (options) => new ReplicaHost(options)
-  if (replication === 'chain') return (options) => new ReplicaHost({ ...options, tailReadsOnly: true })
-  throw new Error(`a cluster with --replication ${replication}: this server was started without it`)
-}
+  | {
+      readonly type: 'write'
+      readonly request: RequestId
+      /** The user who asks, as `ownerOf` names it. */
+      readonly owner: string
+      /** A write that is repeated with the same identity must take effect once. */
+      readonly identity: RequestIdentity | null
+      readonly command: WriteCommand
+    }
+  /** A client watches for changes. Only with the operation `changes`. */
+  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
+  /** A client has returned a delegation. */
+  | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
+  /** It comes about every `tickMs`. */
+  | { readonly type: 'tick' }
+  /**
+   * This replica's records up to the one that names this position would survive a power cut. The position is
+   * the replica's own: it need not mean anything at other replicas.
+   */
+  | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
+  /** The manager has written this configuration. It may be older than one that the replica knows. */
+  | { readonly type: 'config'; readonly config: ChainConfig; readonly reason?: string | null }
+  /** The manager will not replace this server before this time. 0: it may do so at any time. */
+  | { readonly type: 'lease'; readonly untilMs: Millis }
+  /** The coordinator session has expired, and this incarnation with it. */
+  | { readonly type: 'session-lost' }
+  | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
+  /** The link to a server broke. `unread` is set if it broke because that server sent something unreadable. */
+  | {
+      readonly type: 'peer-down'
+      readonly server: ServerId
+      readonly unread?: { readonly seq: Seq; readonly reason: string }
+    }
+  | { readonly type: 'storage-failed'; readonly reason: string }

@@ -17,7 +17,7 @@ export class Lease {
   /**
    * @param options.openedAtMs - a time before the session was asked for. The leader opens the session, so no
    * member in between can fail to pass on this first touch.
-   * @param options.touchLagMs - how late the leader may hear of a touch, if the member in between lives.
+   * @param options.touchLagMs - how late the leader may hear of a touch, if the member in between is alive.
    */
   constructor({ openedAtMs, touchLagMs }: { readonly openedAtMs: number; readonly touchLagMs: number }) {
     this.#touchLagMs = touchLagMs

@@ -23,7 +23,7 @@ export interface MembershipServer {
   /** Lets the server trust its configurations until this time on its `clock`. */
   renewLease(untilMs: number): void
   /**
-   * Ends the lease. The server keeps its place in the chains, which epochs protect (ARCHITECTURE §6). It is
+   * Ends the lease. The server stays a member of its chains, which epochs protect (ARCHITECTURE §6). It is
    * no longer ready, unless it stays admitted.
    */
   dropLease(how?: 'stays admitted'): void

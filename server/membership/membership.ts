@@ -151,7 +151,7 @@ export class Membership {
     this.#inBackground(change)
   }
 
-  /** Ends an incarnation whose session still lives. The lease ends first. */
+  /** Ends an incarnation whose session has not expired. The lease ends first. */
   #giveUp(incarnation: IncarnationState, why: string): void {
     this.#onExpired(incarnation, why)
     this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
@@ -258,7 +258,7 @@ export class Membership {
    * 1. n1 sends a renewal to a member whose way to the leader is slow, and is killed.
    * 2. Its next incarnation takes the name over another member, joins, and serves.
    * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1,
-   *    whose lease lives.
+   *    whose lease is valid.
    */
   async #makeRoom(incarnation: IncarnationState): Promise<void> {
     try {
@@ -429,7 +429,7 @@ export class Membership {
     }
     incarnation.watched.delete(path)
     if (registration === 'unread' || !this.#isCurrent(incarnation)) return
-    // A registration under a wrong name would send everybody to the wrong place.
+    // A registration under a wrong name would send everybody to the wrong address.
     if (registration?.server !== id) this.#complain(path, 'is no registration of that server')
     else this.#server.learnServer(registration)
   }

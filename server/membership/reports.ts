@@ -37,7 +37,7 @@ export class Reports {
     this.#options = options
   }
 
-  /** Writes a report, in the place of all earlier ones of its chain. */
+  /** Writes a report that replaces all earlier ones of its chain. */
   send(chain: ChainId, report: ReplicaReport): void {
     const known = this.#chains.get(chain) ?? { isWriting: false, dataVersion: null }
     const own = Object.assign(known, { newest: report, isConfirmed: false })

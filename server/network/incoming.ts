@@ -2,59 +2,33 @@
  * Takes in the messages of other servers and clients: decodes them, checks who may send them, and finds the
  * replica or listener.
  */
-import { ANYBODY, type Principal, refusalOf } from '../../protocol/access.ts'
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
+
+import { ANYBODY, type Principal } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { type Batch, decodeRequests, type RequestBatch } from '../../protocol/codec/batch.ts'
 import { CodecError, FieldReader, UnreadableError } from '../../protocol/codec/fields.ts'
 import { FAMILY, familyIn } from '../../protocol/codec/payloads.ts'
 import { FrameError } from '../../protocol/frame.ts'
-import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import type { Logger } from '../../runtime/logger.ts'
+import { asServerId, type ServerId } from '../../protocol/ids.ts'
 import { HeldBytes } from '../../transport/held-bytes.ts'
-import { ClientInput, type InputServer, type Payload } from '../client-input.ts'
-import type { NativeListener } from '../clients/native-listener.ts'
-import type { ClusterView } from '../cluster-view.ts'
-import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
-import type { HostedReplica } from '../hosting/replica-host.ts'
-import type { Iteration } from '../iteration.ts'
-import { LISTENERS, type ListenerTalk } from '../listener-talk.ts'
-import type { Scheduler, WorkQueue } from '../scheduler.ts'
-import type { Outgoing } from './outgoing.ts'
+import type { ServerContext } from '../context.ts'
+import { noteUnread } from '../hosting/hosted-replicas.ts'
+import type { WorkQueue } from '../scheduler.ts'
+import { ClientInput, type Payload } from './client-input.ts'
 
-/** A stranger may send a cluster id of any length. This much of it is repeated in errors. */
+/** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
 const NAME_SHOWN = 64
 /** Waiting requests of all native clients together. Above it, the client with the most is cut off. */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
-interface IncomingOptions {
-  readonly clusterId: string
-  readonly view: ClusterView
-  readonly replicas: HostedReplicas
-  readonly clients: NativeListener
-  readonly listeners: ListenerTalk
-  readonly iteration: Iteration
-  readonly scheduler: Scheduler
-  readonly outgoing: Outgoing
-  readonly logger: Logger
-  /** Hears of a server that speaks to this one although the coordinators have not announced it. */
-  readonly onStranger: (server: ServerId) => void
-}
-
 export class Incoming {
-  readonly #options: IncomingOptions
+  /** Counts the waiting requests of all clients. */
+  readonly held = new HeldBytes(WAITING_BYTES_MAX)
+  readonly #server: ServerContext
   readonly #inputs = new Map<string, ClientInput>()
-  readonly #forInputs: InputServer
 
-  constructor(options: IncomingOptions) {
-    this.#options = options
-    this.#forInputs = {
-      scheduler: options.scheduler,
-      outgoing: options.outgoing,
-      held: new HeldBytes(WAITING_BYTES_MAX),
-      open: (client, payload, principal) => this.#requestsIn(client, payload, principal),
-      handle: (client, message, principal) => this.#onRequest(client, message, principal),
-    }
+  constructor(server: ServerContext) {
+    this.#server = server
   }
 
   /**
@@ -84,15 +58,15 @@ export class Incoming {
   onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
     if (batch.type === 'server') return
-    const { view, replicas, iteration, onStranger } = this.#options
+    const { view, replicas, iteration, peers, options } = this.#server
     this.#checkServer(batch, principal)
     replicas.tellTime()
     iteration.schedule()
     const server = asServerId(from)
     // We have no address yet for a server that the coordinators have not announced, so it could not be
     // answered. Its configurations must not reach a replica either.
-    if (!view.knows(server)) return onStranger(server)
-    for (const { chain, message } of batch.items) this.#onChainMessage(server, chain, message)
+    if (!view.knows(server)) return options.onUnknownServer?.(server)
+    for (const { chain, message } of batch.items) peers.receive(server, chain, message)
   }
 
   /** Returns the queue of a native client's work. */
@@ -114,7 +88,7 @@ export class Incoming {
   #inputOf(client: string): ClientInput {
     let input = this.#inputs.get(client)
     if (input === undefined) {
-      input = new ClientInput(client, this.#forInputs)
+      input = new ClientInput(client, this.#server)
       this.#inputs.set(client, input)
     }
     return input
@@ -125,7 +99,9 @@ export class Incoming {
    * hands: the sender wants the server that was here before, or has the addresses of another cluster.
    */
   #otherClusterOf({ cluster }: RequestBatch): string | null {
-    return cluster === undefined || cluster === this.#options.clusterId ? null : cluster.slice(0, NAME_SHOWN)
+    return cluster === undefined || cluster === this.#server.options.clusterId
+      ? null
+      : cluster.slice(0, NAME_SHOWN)
   }
 
   /** @throws {FrameError} the sender is no server of this cluster. */
@@ -133,43 +109,31 @@ export class Incoming {
     const other = this.#otherClusterOf(batch)
     if (other !== null)
       throw new FrameError(
-        `it speaks to cluster "${other}"; this server belongs to "${this.#options.clusterId}"`,
+        `it speaks to cluster "${other}"; this server belongs to "${this.#server.options.clusterId}"`,
       )
     if (!principal.member) throw noMember(principal)
   }
 
-  #requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
-    // Messages of servers have wider bounds, so those of a user are refused unread.
+  /** Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it. */
+  requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
+    // Messages of servers have wider bounds, so those of a user are refused without being decoded.
     if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
     const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
     if (batch.type === 'chain') this.#checkServer(batch, principal)
     if (batch.type !== 'client') return []
     const other = this.#otherClusterOf(batch)
     if (other === null) return batch.messages
-    this.#options.clients.refuseCluster(client, batch.messages, other)
+    this.#server.native.refuseCluster(client, batch.messages, other)
     return []
-  }
-
-  #onRequest(client: string, message: ClientMessage, principal: Principal): void {
-    const { clients } = this.#options
-    const refusal = principal.member ? null : refusalOf(principal, message)
-    if (refusal === null) clients.onMessage(client, message, principal)
-    else clients.forbid(client, message.call, refusal)
-  }
-
-  #onChainMessage(from: ServerId, chain: ChainId, message: ChainMessage): void {
-    const { replicas, listeners } = this.#options
-    if (chain === LISTENERS) return listeners.hear(message)
-    replicas.get(chain)?.step({ type: 'message', from, message })
   }
 
   /** A neighbour has sent what this server cannot read. The transport closes its connection next. */
   #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
-    const { replicas, view } = this.#options
+    const { replicas, view, ports } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
-    replicas.step(hosted, { type: 'peer-down', server, unread: { seq, reason: message } })
-    noteUnread(hosted, this.#options.logger)
+    replicas.stepChain(chain, { type: 'peer-down', server, unread: { seq, reason: message } })
+    noteUnread(hosted, ports.logger)
   }
 }
 
@@ -206,15 +170,4 @@ function batchOf(payload: Uint8Array): RequestBatch {
     const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
     throw isOther ? error : new FrameError(error.message)
   }
-}
-
-/**
- * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
- */
-export function noteUnread({ chain, status: { unread } }: HostedReplica, logger: Logger): void {
-  if (!unread) return
-  logger.error(
-    { event: 'unreadable', chain, seq: unread.seq },
-    `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
-  )
 }

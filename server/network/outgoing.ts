@@ -1,13 +1,14 @@
 /**
- * Gathers the messages of a turn by receiver, encodes them and sends them. Each receiver gets one payload, or
+ * Gathers the messages of an iteration by receiver, encodes them and sends them. Each receiver gets one payload, or
  * several where one would get too long.
  */
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
+
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { type ChainItem, encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
+import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
 import type { Carrier, Traffic } from '../ports.ts'
 
@@ -61,7 +62,7 @@ export class Outgoing {
     this.#onBytes = onBytes
   }
 
-  toServer(to: ServerId, chain: ChainId, message: ChainMessage): void {
+  toServer(to: ServerId, chain: ChainId, message: PeerMessage): void {
     const batch = this.#toServers.add(to, { chain, message })
     const bytes = chainMessageBytes(message)
     this.#onBytes(bytes)
@@ -114,7 +115,7 @@ export class Outgoing {
   }
 }
 
-/** One batch of messages for each receiver. Receivers without a message cost a turn nothing. */
+/** One batch of messages for each receiver. Receivers without a message cost an iteration nothing. */
 class Batches<Name, Item> {
   readonly #batches = new Map<Name, Batch<Name, Item>>()
   /** Batches that were begun in this iteration. */

@@ -5,8 +5,9 @@ import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { endWithBug } from '../../client/node-bug.ts'
-import type { ClusterOptions, Replication } from '../../protocol/cluster.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asServerId } from '../../protocol/ids.ts'
+import type { Replication } from '../../protocol/replication.ts'
 import type { TransportEvents } from '../../protocol/transport.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { LocalStore } from '../../redis/local-store.ts'
@@ -29,7 +30,7 @@ import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { checkTransport, openClientTransport } from '../../transport/open-client.ts'
 import type { DataServer } from '../data-server.ts'
-import type { MakeHost } from '../hosting/replica-host.ts'
+import type { ReplicationProtocol } from '../hosting/replica-host.ts'
 import { ClusterMemory } from '../membership/cluster-memory.ts'
 import { Membership } from '../membership/membership.ts'
 import type { MembershipOptions } from '../membership/membership-ports.ts'
@@ -74,8 +75,8 @@ interface ServerProcessOptions {
   /** Version of this program, which the listeners show. */
   readonly version?: string
   readonly logger: Logger
-  /** Loads the other protocols than the chain's. Absent: a cluster with such a protocol is refused. */
-  readonly makeHosts?: (replication: Replication) => Promise<MakeHost | null>
+  /** Returns the code of the replication protocol that the cluster's options name. */
+  readonly protocolNamed: (name: Replication) => ReplicationProtocol
 }
 
 /**
@@ -94,7 +95,6 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const ports = nodeControlPorts(logger, { ...guard.tree, ...(tls && { tls: tls.dial }) })
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
-  const makeHost = (await options.makeHosts?.(replication)) ?? null
   const incarnation = data.nextIncarnation()
   let membership: Membership | null = null
   const programs = new ProgramHost(nodeRedisPorts, faultLines(logger))
@@ -107,9 +107,8 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     clusterName: options.clusterName,
     clusterId: cluster.clusterId,
     fsync: FSYNC[durability],
-    replication,
+    protocol: options.protocolNamed(replication),
     ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
-    ...(makeHost !== null && { makeHost }),
     programRunner: programRunnerOf(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
@@ -119,7 +118,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     logger,
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
-    onStranger: (server) => membership?.meet(server),
+    onUnknownServer: (server) => membership?.meet(server),
     onStorageFailed: () => void membership?.abandon(),
   })
   const http: HttpListener = await openServerHttp({

@@ -29,7 +29,7 @@ interface Pending extends Durable {
 interface ChainTrack {
   /** Positions that wait to become durable, one for each iteration. */
   pending: Pending[]
-  /** The position of this iteration, which moves as the turn's records are written. */
+  /** The position of this iteration, which moves as its records are written. */
   open: Pending | null
   /** Truncations and resets of this incarnation. */
   rewrites: number
@@ -56,7 +56,7 @@ const RUN_BYTES_MAX = 256 * 1024
 
 /**
  * Writes the records of replicas to the log, tells each replica what has become durable, and drops what the
- * stores hold. Commit watermarks are hints, and only the last one of a turn is written.
+ * stores hold. Commit watermarks are hints, and only the last one of an iteration is written.
  */
 export class ChainLog {
   readonly #wal: ServerWal

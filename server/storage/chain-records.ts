@@ -16,7 +16,7 @@ export const RECORD_TYPE = {
   reset: 3,
   commit: 4,
   member: 5,
-  other: 6,
+  encoded: 6,
 } as const satisfies Record<LogRecord['type'], number>
 
 /**
@@ -68,7 +68,7 @@ export function recordPayload(record: LogRecord): Uint8Array {
       return encodePosition(record.position)
     case 'member':
       return encodePosition({ epoch: record.epoch, seq: asSeq(0) })
-    case 'other': {
+    case 'encoded': {
       const bytes = new Uint8Array(POSITION_BYTES + record.payload.length)
       bytes.set(encodePosition(record.to))
       bytes.set(record.payload, POSITION_BYTES)
@@ -113,8 +113,8 @@ function decodeRecord(type: number, payload: Uint8Array): LogRecord | null {
       return { type: 'commit', position: decodePosition(payload) }
     case RECORD_TYPE.member:
       return { type: 'member', epoch: decodePosition(payload).epoch }
-    case RECORD_TYPE.other:
-      return { type: 'other', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
+    case RECORD_TYPE.encoded:
+      return { type: 'encoded', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
     default:
       return null
   }

@@ -18,7 +18,7 @@ import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 const GATHERED_BYTES = 128 * 1024
 
 /**
- * Applies committed entries only when somebody reads, or after the turn's messages have left.
+ * Applies committed entries only when somebody reads, or after the iteration's messages have left.
  * Nobody can tell the difference. But the ack leaves first, so the predecessor works while this replica
  * applies. Otherwise a write would wait for the store of each replica in turn on its way back to the head.
  */

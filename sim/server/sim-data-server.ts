@@ -17,10 +17,14 @@ import {
   type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
+import { isChainMessage } from '../../protocol/peer-messages.ts'
+import type { Replication } from '../../protocol/replication.ts'
+import { chainReplicaOf } from '../../replication/chain/host.ts'
+import { protocolNamed } from '../../replication/hosts.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
+import type { DataServerOptions } from '../../server/context.ts'
 import { DataServer } from '../../server/data-server.ts'
-import type { DataServerOptions } from '../../server/data-server-options.ts'
-import type { HostedReplica, MakeHost } from '../../server/hosting/replica-host.ts'
+import type { MakeHost, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { Carrier, DataServerPorts, StoredRecord } from '../../server/ports.ts'
 import { runSimProgram } from '../client/programs.ts'
 import { traceLogger } from '../control/control-ports.ts'
@@ -59,8 +63,10 @@ interface SimDataServerOptions {
    * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'replication' | 'limits' | 'tickMs' | 'rests'>
-  /** Makes what keeps the copies alike, anew for each incarnation. Default: a chain. */
+  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests'> & {
+    readonly replication?: Replication
+  }
+  /** Replaces the hosts of the protocol, for example by broken ones. It is called at each start. */
   readonly makeHost?: (process: SimProcess) => MakeHost
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
@@ -206,7 +212,7 @@ export class SimDataServer {
     if (server === null) return null
     if (this.#replicas.size < this.stores.size) {
       for (const chain of this.stores.keys()) {
-        const replica = server.replica(chain)
+        const replica = chainReplicaOf(server.hosted(chain))
         if (replica !== null) this.#replicas.set(chain, replica)
       }
     }
@@ -217,7 +223,7 @@ export class SimDataServer {
    * The host that keeps this server's copy like the others; null while the process is down, or where the
    * server has no part in the chain.
    */
-  hosted(chain: ChainId): HostedReplica | null {
+  hosted(chain: ChainId): ReplicaHost | null {
     return this.#server?.hosted(chain) ?? null
   }
 
@@ -246,6 +252,9 @@ export class SimDataServer {
     const running = new SimIncarnation(site)
     const incarnation = this.#nextIncarnation()
     this.#extension = this.#options.extend?.(site)
+    const protocol = protocolNamed(settings?.replication ?? 'craq', (label) =>
+      process.rng.fork(`${label} ${process.incarnation}`),
+    )
     const server = new DataServer(
       {
         id: this.id,
@@ -254,8 +263,8 @@ export class SimDataServer {
         fsync: this.#fsync,
         programRunner: this.#extension?.programRunner ?? runSimProgram,
         ...settings,
-        ...(makeHost === undefined ? {} : { makeHost: makeHost(process) }),
-        onStranger: (server) => this.#membership?.meet(server),
+        protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
+        onUnknownServer: (server) => this.#membership?.meet(server),
         onReport: (chain, report) => this.#membership?.report(chain, report),
         onStorageFailed: () => this.#membership?.abandon(),
       },
@@ -380,8 +389,11 @@ export class SimDataServer {
 
   /** Handles each message by itself, so that observers see what each of them causes. */
   #onItem(server: DataServer, from: string, item: ChainItem, cluster?: string): void {
-    const replica = server.replica(item.chain)
-    const handled = replica === null ? null : (this.#hooks.fence?.(replica, item.message) ?? null)
+    const replica = chainReplicaOf(server.hosted(item.chain))
+    const handled =
+      replica === null || !isChainMessage(item.message)
+        ? null
+        : (this.#hooks.fence?.(replica, item.message) ?? null)
     server.incoming.onBatch(from, { type: 'chain', cluster, items: [item] })
     handled?.()
     if (replica !== null && item.message.type === 'version-query')

@@ -1,5 +1,7 @@
 /** The lines that a data server adds to the trace. */
+
 import type { Batch } from '../../protocol/codec/batch.ts'
+import { isChainMessage } from '../../protocol/peer-messages.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
@@ -17,6 +19,11 @@ export function traceLeases(server: DataServer, process: SimProcess): void {
 
 export function wordsOf(batch: Batch): string {
   if (batch.type === 'chain')
-    return batch.items.map(({ chain, message }) => `${chain} ${message.type}/${message.epoch}`).join(', ')
+    return batch.items
+      .map(
+        ({ chain, message }) =>
+          `${chain} ${message.type}${isChainMessage(message) ? `/${message.epoch}` : ''}`,
+      )
+      .join(', ')
   return batch.messages.map((message) => `${message.type} ${message.call}`).join(', ')
 }

@@ -36,6 +36,7 @@ import {
   type ServerId,
 } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
+import { isChainMessage } from '../../protocol/peer-messages.ts'
 
 const CHAIN = asChainId('c0')
 const OUTSTANDING = 64
@@ -126,7 +127,7 @@ function settle(nodes: ReadonlyMap<ServerId, Node>): void {
       for (const [to, payload] of node.endIteration()) {
         busy = true
         for (const { message } of decodeChainBatch(payload))
-          nodes.get(to)?.step({ type: 'message', from, message })
+          if (isChainMessage(message)) nodes.get(to)?.step({ type: 'message', from, message })
       }
   }
 }

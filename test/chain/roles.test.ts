@@ -172,8 +172,6 @@ function eventOf(
       return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
     case 'config-request':
       return message(above, { type, epoch: asEpoch(0) })
-    case 'other':
-      return message(above, { type, epoch, payload: new Uint8Array(3) })
     // No move is under way.
     case 'slots-request':
       return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })
@@ -248,7 +246,6 @@ const OUTSIDE: Record<EventType, Expected> = {
   barrier: '-',
   'barrier-reply': '-',
   'config-request': 'config:n1',
-  other: '-',
   'slots-request': '-',
   'slots-page': '-',
   'slots-query': '-',
@@ -286,7 +283,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: '-',
     'barrier-reply': '-',
     'config-request': 'config:n3',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',
@@ -321,7 +317,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: '-',
     'barrier-reply': '-',
     'config-request': 'config:n3',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',
@@ -356,7 +351,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: 'barrier:n2',
     'barrier-reply': '-',
     'config-request': 'config:n1',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',
@@ -391,7 +385,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: 'barrier:n3',
     'barrier-reply': '-',
     'config-request': 'config:n1',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',
@@ -426,7 +419,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: 'barrier-reply:n2',
     'barrier-reply': '-',
     'config-request': 'config:n2',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',
@@ -461,7 +453,6 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     barrier: 'barrier-reply:n2',
     'barrier-reply': '-',
     'config-request': 'config:n1',
-    other: '-',
     'slots-request': '-',
     'slots-page': '-',
     'slots-query': '-',

@@ -26,6 +26,7 @@ import {
   type Position,
 } from '../../protocol/ids.ts'
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
+import { isChainMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { Outgoing } from '../../server/network/outgoing.ts'
 import type { Carrier } from '../../server/ports.ts'
@@ -201,7 +202,7 @@ function carried(messages: readonly ChainMessage[]): ChainMessage[] {
     toServer: (_, items) => {
       const payload = encodeChainBatch(items)
       expect(payload.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
-      for (const { message } of decodeChainBatch(payload)) arrived.push(message)
+      for (const { message } of decodeChainBatch(payload)) if (isChainMessage(message)) arrived.push(message)
     },
     toClient: () => true,
     flush: () => {},

@@ -1,8 +1,10 @@
 /** A client that caches, at a real server. */
+
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { Delegations } from '../../chain/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
+import { replicaIn } from '../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -64,7 +66,7 @@ test('an absent key is cached, too', async () => {
 test('a closed client keeps nobody waiting', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
-  const delegations = solo.server.replica(chain?.chain ?? asChainId(''))?.delegations
+  const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
   const giveBack = vi.spyOn(delegations as Delegations, 'giveBack')
   await brief.get('brief')
   await brief.close()

@@ -1,5 +1,5 @@
 /** Makes payloads that clients and servers send each other, and payloads that neither would send. */
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
+
 import type { ClientMessage, RequestIdentity } from '../../protocol/client-messages.ts'
 import { type ChainItem, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
@@ -19,6 +19,7 @@ import {
   type Key,
   type Position,
 } from '../../protocol/ids.ts'
+import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
@@ -56,11 +57,12 @@ const CHAIN_KINDS = [
   'snapshot-ack',
   'config',
   'config-request',
-  'other',
+  'encoded',
+  'pubsub',
 ] as const
 /** An epoch that is over, and epochs that will never come: messages of both must have no effect. */
 const FENCED_EPOCHS = [0, 2 ** 40, Number.MAX_SAFE_INTEGER]
-const UNFENCED = new Set<string>(['config', 'other'])
+const UNFENCED = new Set<string>(['config', 'encoded', 'pubsub'])
 
 export class PayloadMaker {
   readonly #rng: Rng
@@ -287,7 +289,7 @@ export class PayloadMaker {
     return Array.from({ length: this.#rng.below(4) }, () => this.#entry())
   }
 
-  #chainMessage(of: number): ChainMessage {
+  #chainMessage(of: number): PeerMessage {
     const rng = this.#rng
     const type = rng.pick(CHAIN_KINDS)
     const epoch = asEpoch(of)
@@ -352,8 +354,9 @@ export class PayloadMaker {
       }
       case 'config-request':
         return { type, epoch }
-      case 'other':
-        return { type, epoch, payload: this.noise() }
+      case 'encoded':
+      case 'pubsub':
+        return { type, payload: this.noise() }
     }
   }
 }

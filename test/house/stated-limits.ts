@@ -97,7 +97,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     'protocol/frame.ts': ['a hello, at most {HELLO_BYTES_MAX} bytes'],
     'protocol/transport.ts': ['A payload has at most {frameBytesMax} MiB'],
     'coordinator/process/member.ts': ['were heard, every {HEARD_MS} ms'],
-    'server/clients/slow-holders.ts': ['more than {PROMPT_MS} ms to return'],
+    'server/clients/delegations.ts': ['more than {PROMPT_MS} ms to return'],
     'transport/tcp.ts': [
       'The hello has {HELLO_TIMEOUT_MS} seconds',
       'there are at most {UNAUTHENTICATED_MAX}.',
@@ -135,7 +135,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       'may use {SMALL_MS_MAX} ms',
       'pause after {PAUSE_MS} ms',
     ],
-    'server/data-server-options.ts': ['looks for such keys every {TICK_MS} ms'],
+    'protocol/replication.ts': ['looks for such keys every {CHAIN_TICK_MS} ms'],
   },
   'docs/SECURITY.md': {
     'chain/limits.ts': ['{resultBytesMax} GiB in each chain'],

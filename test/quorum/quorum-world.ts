@@ -1,7 +1,6 @@
-import type { ReplicaEvent } from '../../chain/events.ts'
 import { asChainId, asRequestId, asServerId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
-import type { Answers, HostOptions } from '../../server/hosting/replica-host.ts'
+import type { HostEvent, HostOptions } from '../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { CALM } from '../../sim/cluster-shape.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -10,7 +9,7 @@ import { runProgram } from '../support/program-host.ts'
 export const CHAIN = asChainId('c0')
 export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)
 
-export type Answer = Parameters<Answers['reply']>[1]
+export type Answer = Parameters<QuorumHost['reply']>[1]
 
 /** One incarnation of a member. The test gets its answers, and says when a flush of its store may begin. */
 export class Node {
@@ -24,11 +23,6 @@ export class Node {
     const flush = store.flush.bind(store)
     store.flush = () => new Promise<void>((resolve) => this.flushes.push(resolve)).then(flush)
     const queue = server.scheduler.queue()
-    const clients: Answers = {
-      reply: (request, answer) => this.answers.set(request, answer),
-      isWanted: () => true,
-      later: (_, piece) => queue.add(piece),
-    }
     this.name = self
     this.host = new QuorumHost({
       ...options,
@@ -36,8 +30,10 @@ export class Node {
       rng: new Rng(self.charCodeAt(1)),
       programRunner: runProgram,
       limits: { retainedBytesMax: 1 },
-      server: { ...server, clients },
     })
+    this.host.reply = (request, answer) => this.answers.set(request, answer)
+    this.host.isWanted = () => true
+    this.host.later = (_, piece) => queue.add(piece)
   }
 }
 
@@ -96,7 +92,7 @@ export class QuorumWorld extends SimCluster {
   }
 
   /** Gives a member a request. @returns the answer, if it comes within some round trips and syncs. */
-  async ask(node: Node, make: (request: RequestId) => ReplicaEvent): Promise<Answer | undefined> {
+  async ask(node: Node, make: (request: RequestId) => HostEvent): Promise<Answer | undefined> {
     const request = asRequestId(++this.#requests)
     const { process, server } = this.server(node.name)
     process.run(() => {

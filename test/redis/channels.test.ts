@@ -6,8 +6,8 @@ import { messageBytes } from '../../redis/channels.ts'
 import { Program } from '../../redis/program.ts'
 import { commandOf } from '../../redis/registry.ts'
 import { Args } from '../../redis/request-reader.ts'
-import { PrimaryBackupHost } from '../../replication/primary-backup/host.ts'
 import { host, runProgram } from '../support/program-host.ts'
+import { protocolOf } from '../support/protocols.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -24,7 +24,7 @@ afterAll(async () => {
 
 test('a replication protocol without a change feed does not promise keyspace events', async () => {
   const other = await startSoloServer({
-    protocol: { replication: 'primary-backup', makeHost: (options) => new PrimaryBackupHost(options) },
+    protocol: protocolOf('primary-backup'),
   })
   const wire = await RedisWire.open(other.listener.port)
   expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')).toMatch(

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
+import { PROTOCOLS } from '../../protocol/replication.ts'
 import { openRedisListener } from '../../redis/node-listener.ts'
 import type { RedisStore } from '../../redis/store.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
@@ -13,7 +14,7 @@ import { handScheduler } from '../support/scheduler.ts'
 const nothing = () => {}
 
 test('nobody is told of a cluster without chains: the listener opens when all slots are known', async () => {
-  const view = new ClusterView()
+  const view = new ClusterView(PROTOCOLS.craq, '')
   const store: RedisStore = {
     get chains() {
       return view.map.chains

@@ -1,7 +1,9 @@
 /** The background work of all chains of a server shares the time of one iteration of the event loop. */
+
 import { expect, test } from 'vitest'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
+import { CRAQ } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
 const [n1, incarnation] = [asServerId('n1'), asIncarnation(1)]
@@ -21,6 +23,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
       clusterId: 'c',
       fsync: 'never',
       limits: { backgroundItemsMax: 1 },
+      protocol: CRAQ,
       onReport: () => {},
       onStorageFailed: unexpected,
     },

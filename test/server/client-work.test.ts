@@ -1,4 +1,5 @@
 /** Native requests share the event loop, also when they run later than they arrive. Work is counted here. */
+
 import { expect, onTestFinished, test } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
@@ -6,6 +7,7 @@ import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import { STRONG_READ } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
+import { CRAQ } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
@@ -46,6 +48,7 @@ async function startServer() {
       incarnation,
       clusterId: 'c',
       fsync: 'never',
+      protocol: CRAQ,
       onReport: () => {},
       onStorageFailed: unexpected,
       programRunner: ({ payload }) => {

@@ -1,13 +1,16 @@
 /** What a user may do at the native listener of a server that asks who he is. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
 import { ANYBODY, type Grant, grantFromText, MEMBER, type Principal } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
-import { asChainId, asKey, asMillis, asServerId, NO_EPOCH } from '../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
+import { NO_CHAIN } from '../../protocol/peer-messages.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import { linkProof, memberCredentials } from '../../runtime/security/link-proof.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { replicaIn } from '../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const cluster = 'forbidden'
@@ -83,7 +86,7 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()
   const next = changes.next()
   next.catch(() => {})
-  await expect.poll(() => solo.server.replica(asChainId('c0'))?.waitingChanges.length).toBeGreaterThan(0)
+  await expect.poll(() => replicaIn(solo.server, asChainId('c0'))?.waitingChanges.length).toBeGreaterThan(0)
   bobs.grants = []
   await operator.put('orders/2', 'not for him')
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
@@ -100,10 +103,10 @@ function takeAllRequests(): void {
 
 test('a user who lets very much wait leaves room for others, and all of it when he goes', async () => {
   const chain = asChainId('c0')
-  const after = solo.server.replica(chain)?.log.commit ?? null
+  const after = replicaIn(solo.server, chain)?.log.commit ?? null
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
-  const waiting = () => solo.server.replica(chain)?.waitingChanges.length
+  const waiting = () => replicaIn(solo.server, chain)?.waitingChanges.length
   for (const client of ['client-a', 'client-b']) {
     const messages = Array.from(
       { length: 40_000 },
@@ -137,7 +140,7 @@ test('a user who writes as much as he can leaves room for the writes of others',
       MEMBER,
     )
     takeAllRequests()
-    expect(solo.server.replica(chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
+    expect(replicaIn(solo.server, chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
     solo.server.onDown('client-a')
   }
 })
@@ -170,7 +173,7 @@ describe('connect() hears at once', () => {
 
 test('replicas and listeners are heard from members only', () => {
   const heard: Uint8Array[] = []
-  solo.server.listeners.onTold = (payload) => void heard.push(payload)
+  solo.server.peers.onPublished = (payload) => void heard.push(payload)
   const tell = (principal: Principal) =>
     solo.server.incoming.onBatch(
       'n1',
@@ -178,8 +181,8 @@ test('replicas and listeners are heard from members only', () => {
         type: 'chain',
         items: [
           {
-            chain: asChainId('listeners'),
-            message: { type: 'other', epoch: NO_EPOCH, payload: Uint8Array.of(1) },
+            chain: NO_CHAIN,
+            message: { type: 'pubsub', payload: Uint8Array.of(1) },
           },
         ],
       },

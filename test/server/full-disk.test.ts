@@ -12,6 +12,7 @@ import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { openDataServer } from '../../server/process/open-data-server.ts'
 import { unreadyReason } from '../../server/status/readiness.ts'
 import { builtEntry } from '../support/cluster.ts'
+import { CRAQ } from '../support/protocols.ts'
 
 const MIB = 1024 * 1024
 
@@ -33,6 +34,7 @@ test('a server without room refuses a chain, says so, and is no spare; with room
     logger: pino({ level: 'silent' }),
     onStorageFailed: () => {},
     disk: () => ({ freeBytes, reserveBytes: 64 * MIB }),
+    protocol: CRAQ,
     onReport: (_, report) => reports.push(report),
   })
   const config = (epoch: number): ChainConfig => ({

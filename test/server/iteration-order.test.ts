@@ -1,9 +1,11 @@
 /** The order of what a data server does at the end of an iteration: durability rests on it. */
+
 import { expect, test } from 'vitest'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import { DataServer } from '../../server/data-server.ts'
+import { CRAQ } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]
@@ -25,6 +27,7 @@ async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
       incarnation: asIncarnation(1),
       clusterId: 'c',
       fsync,
+      protocol: CRAQ,
       onReport: () => {},
       onStorageFailed: unexpected,
     },

@@ -1,27 +1,28 @@
 import { expect, test } from 'vitest'
-import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, asKey } from '../../protocol/ids.ts'
+import { PROTOCOLS } from '../../protocol/replication.ts'
 import { LocalCalls } from '../../server/clients/local-calls.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
-import type { HostedReplica } from '../../server/hosting/replica-host.ts'
+import type { ServerContext } from '../../server/context.ts'
+import type { HostEvent, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
 test('a caller who is sent elsewhere finds the new map, also if only the replica has heard of it', () => {
   const before = fakeChain({ chain: 'c0', servers: ['n1'] })
   const after: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), slots: [] }
-  const view = new ClusterView()
+  const view = new ClusterView(PROTOCOLS.craq, '')
   view.learnConfig(before)
-  const step = (event: ReplicaEvent) => {
+  const step = (event: HostEvent) => {
     if (event.type === 'write')
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
-  const calls = new LocalCalls(
-    new Map([[before.chain, { config: after, step } as HostedReplica]]),
+  const calls = new LocalCalls({
+    replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
     view,
-    handScheduler().scheduler,
-  )
+    scheduler: handScheduler().scheduler,
+  } as ServerContext)
   const maps: unknown[] = []
   calls.write(before.chain, { type: 'increment', key: asKey('k'), by: 1 }, () => maps.push(view.map.chains))
   expect(maps).toEqual([[after]])

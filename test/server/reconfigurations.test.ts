@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
-import { Reconfigurations } from '../../server/reconfigurations.ts'
+import { Reconfigurations } from '../../replication/chain/reconfigurations.ts'
 
 const [chain, self] = [asChainId('c0'), asServerId('n1')]
 
@@ -68,7 +68,7 @@ test('the head tells of each configuration once a write has committed in it: who
   )
   look(4000, after, 14, 14)
   expect(told).toHaveLength(2)
-  expect(stories.countOf(chain)).toBe(2)
+  expect(stories.count).toBe(2)
 })
 
 test('without a write it is told after a while, or when the next one comes; and by nobody but the head', () => {

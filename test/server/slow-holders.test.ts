@@ -1,8 +1,10 @@
 /** A user who does not return delegations cannot hold up the writes of a chain again and again. */
+
 import { expect, onTestFinished, test } from 'vitest'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
+import { CRAQ, replicaIn } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
@@ -15,7 +17,15 @@ async function startServer() {
   const ends: (() => void)[] = []
   const heard: ServerMessage[] = []
   const server = new DataServer(
-    { id, incarnation, clusterId: 'c', fsync: 'never', onReport: () => {}, onStorageFailed: unexpected },
+    {
+      id,
+      incarnation,
+      clusterId: 'c',
+      fsync: 'never',
+      protocol: CRAQ,
+      onReport: () => {},
+      onStorageFailed: unexpected,
+    },
     { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
@@ -86,7 +96,7 @@ test('another user who takes the name of a client neither returns its delegation
   const { clock, gets, giveBack, server } = await startServer()
   expect(gets('bob', 'first')).toBe(false)
   giveBack({}, 'bob')
-  expect(server.replica(chain)?.delegations.keys).toEqual([key])
+  expect(replicaIn(server, chain)?.delegations.keys).toEqual([key])
   clock.ms += 1000
   expect([gets('ann', 'second'), gets('bob', 'third')]).toEqual([false, true])
 })

@@ -1,8 +1,10 @@
 /** An idle server ticks less often, and nobody who waits for a tick may notice that. */
+
 import { expect, test } from 'vitest'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { replicaIn } from '../support/protocols.ts'
 
 const [chain, key] = [asChainId('c0'), asKey('k')]
 
@@ -11,7 +13,7 @@ async function idleHead(rests: boolean) {
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(2)
   const server = cluster.members()[0]?.server ?? expect.fail('there is no head')
-  return { cluster, server, replica: server.replica(chain) ?? expect.fail('the head has no replica') }
+  return { cluster, server, replica: replicaIn(server, chain) ?? expect.fail('the head has no replica') }
 }
 
 test('an idle chain sends fewer heartbeats, and keeps its links', async () => {

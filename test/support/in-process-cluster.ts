@@ -1,4 +1,5 @@
 /** A coordinator and a data server in the process of the test: for what is said at their listeners. */
+
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -8,6 +9,7 @@ import type { TlsFiles } from '../../runtime/security/tls.ts'
 import { startServerProcess } from '../../server/process/server-process.ts'
 import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 import { LONG_SESSION_MS } from './cluster.ts'
+import { protocolOf } from './protocols.ts'
 
 export const HOST = '127.0.0.1'
 
@@ -59,6 +61,7 @@ export async function startInProcessCluster(options: {
     zone: '',
     sessionTimeoutMs: LONG_SESSION_MS,
     touchLagMs: 0,
+    protocolNamed: protocolOf,
     coordinators: [`${HOST}:${client}`],
   })
   return {

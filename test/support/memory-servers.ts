@@ -8,6 +8,7 @@ import { DataServer } from '../../server/data-server.ts'
 import { carrierOver } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { runProgram } from './program-host.ts'
+import { CRAQ } from './protocols.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
 const INCARNATION = asIncarnation(1)
@@ -48,6 +49,7 @@ export async function startMemoryServers(options: {
         fsync: 'never',
         limits,
         programRunner: runProgram,
+        protocol: CRAQ,
         onReport: () => {},
         onStorageFailed: onBug,
       },

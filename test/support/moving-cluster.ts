@@ -2,6 +2,7 @@
  * Real data servers in this process, each with a proxy and a port for cluster clients, and a network in
  * memory. The test is the configuration manager, and it can advance the listeners' clocks.
  */
+
 import { vi } from 'vitest'
 import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
@@ -17,6 +18,7 @@ import { DataServer } from '../../server/data-server.ts'
 import { carrierOver } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 import { untimedPorts } from './program-host.ts'
+import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
@@ -75,6 +77,7 @@ export class MovingCluster {
         clusterId: 'memory',
         fsync: 'never',
         programRunner: programRunnerOf(programs),
+        protocol: CRAQ,
         onReport: (chain, report) => this.#reports.set(`${chain} ${id}`, report),
         onStorageFailed: onBug,
       },

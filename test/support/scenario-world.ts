@@ -422,8 +422,8 @@ function describeRecord(record: LogRecord): string {
       return `commit ${showPosition(record.position)}`
     case 'member':
       return `member epoch=${record.epoch}`
-    case 'other':
-      return `other to=${showPosition(record.to)}`
+    case 'encoded':
+      return `encoded to=${showPosition(record.to)}`
   }
 }
 
@@ -462,7 +462,6 @@ function describeMessage(message: ChainMessage): string {
       return `${head} [${message.items.map(({ key }) => key).join(' ')}]${message.isLast ? ' last' : ''}`
     case 'config':
     case 'config-request':
-    case 'other':
       return head
   }
 }

@@ -23,13 +23,14 @@ import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../server/data-server.ts'
-import type { DataServerOptions } from '../../server/data-server-options.ts'
+import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
 import { carrierOver } from '../../server/network/outgoing.ts'
 import type { DataServerPorts } from '../../server/ports.ts'
 import { LeaseClock } from '../../server/process/clock.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openTcp } from '../../transport/tcp.ts'
 import { untimedPorts } from './program-host.ts'
+import { CRAQ } from './protocols.ts'
 
 export interface SoloServer {
   readonly server: DataServer
@@ -43,7 +44,7 @@ export interface SoloServer {
 interface SoloOptions {
   readonly proxies?: boolean
   /** Default: craq. */
-  readonly protocol?: Pick<DataServerOptions, 'replication' | 'makeHost'>
+  readonly protocol?: ReplicationProtocol
   /** Number of chains that share the slots. This server leads them all. Default: 1. */
   readonly chains?: number
   /** Bounds of the Redis listener, where they are not the usual ones. */
@@ -140,7 +141,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       programRunner: programRunnerOf(programs),
       onReport: () => {},
       onStorageFailed: onBug,
-      ...options.protocol,
+      protocol: options.protocol ?? CRAQ,
     },
     portsWithoutDisk(onBug),
   )

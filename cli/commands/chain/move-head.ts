@@ -1,7 +1,7 @@
 import { whyNotHead } from '../../../coordinator/manager/shape-rules.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
-import { hasFixedMembers } from '../../../protocol/cluster.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
+import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { headOrderPath, PATHS } from '../../../runtime/cluster-znodes.ts'
 import { membersText } from '../../cluster-status.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster-tree.ts'

@@ -1,6 +1,8 @@
 /** Makes the cluster for a run of the page. */
+
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { type HostOptions, ReplicaHost } from '../../../server/hosting/replica-host.ts'
+import { ChainHost } from '../../../replication/chain/host.ts'
+import type { HostOptions } from '../../../server/hosting/replica-host.ts'
 import { stepWithout } from '../../../sim/broken/broken-replica.ts'
 import type { BrokenReplica, BrokenRule } from '../../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
@@ -31,7 +33,7 @@ export function makeWorld(
     environment: environmentOf(options),
     rng: new Rng(options.seed).fork('page'),
     onFailure,
-    ...(broken?.replica === undefined ? {} : { makeReplica: brokenHosts(broken.replica, tailReadsOnly) }),
+    ...(broken?.replica === undefined ? {} : { makeHost: brokenHosts(broken.replica, tailReadsOnly) }),
   })
 }
 
@@ -42,7 +44,7 @@ const brokenHosts =
   (options) =>
     new BrokenHost({ ...options, tailReadsOnly }, broken)
 
-class BrokenHost extends ReplicaHost {
+class BrokenHost extends ChainHost {
   readonly #broken: BrokenReplica
 
   constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }, broken: BrokenReplica) {
@@ -50,7 +52,7 @@ class BrokenHost extends ReplicaHost {
     this.#broken = broken
   }
 
-  protected override run(event: ReplicaEvent): void {
+  protected override stepCore(event: ReplicaEvent): void {
     stepWithout(this.#broken, this.replica, event, this)
   }
 }

@@ -1,5 +1,5 @@
 /** The conditions of a race. They are the same for every protocol that takes part. */
-import type { Replication } from '../../../protocol/cluster.ts'
+import type { Replication } from '../../../protocol/replication.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 interface Protocol {

@@ -258,7 +258,7 @@ function contentsOf(batch: Batch): Content[] {
     return batch.messages.map(({ type }) => CLIENT_CONTENTS[type] ?? { purpose: 'other', values: 0 })
   return batch.items.map(({ message }) => {
     const appended = message.type === 'append' ? message.entries.length : 0
-    const values = message.type === 'other' ? raftEntryCount(message.payload) : appended
+    const values = message.type === 'encoded' ? raftEntryCount(message.payload) : appended
     return { purpose: values > 0 ? 'write' : 'other', values }
   })
 }

@@ -92,7 +92,7 @@ export class OrderedTable {
     }
   }
 
-  /** Prepares a put. @returns the place that the caller must fill with the value. */
+  /** Prepares a put. @returns the bytes that the caller must fill with the value. */
   static reserve(name: TableName, key: string, valueBytes: number, writes: PreparedWrites): Buffer {
     if (!isLong(key)) return writes.reserve(name, key, valueBytes)
     const { row, markers } = pathOf(name, key)

@@ -1,6 +1,6 @@
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 
-/** The sub-databases of a store's file. A prepared write names one by its place in this list. */
+/** The sub-databases of a store's file. A prepared write names one by its index in this list. */
 export const DATABASES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
 export type DatabaseName = (typeof DATABASES)[number]
 
@@ -35,7 +35,7 @@ export class PreparedWrites {
     this.reserve(database, key, value.length).set(value)
   }
 
-  /** Adds a put. @returns the place that the caller must fill with the value. */
+  /** Adds a put. @returns the bytes that the caller must fill with the value. */
   reserve(database: DatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
     this.#add(DATABASES.indexOf(database), key, valueBytes)
     return this.#chunk.subarray(this.#used - valueBytes, this.#used)

@@ -135,7 +135,7 @@ export class StoreFile {
   /**
    * Writes a batch in one transaction. When this resolves, reads see it, and it would survive a power cut.
    *
-   * @param isUrgent - whether further batches wait. Otherwise it is encoded over several turns, so that
+   * @param isUrgent - whether further batches wait. Otherwise it is encoded over several iterations, so that
    * requests are answered meanwhile.
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {

@@ -1,7 +1,7 @@
 /** Arbitrary messages of each kind, for the codec's property tests. */
+
 import fc, { type Arbitrary } from 'fast-check'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type {
@@ -29,6 +29,7 @@ import {
   type Position,
 } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import type { PeerMessage } from '../../../protocol/peer-messages.ts'
 
 /** Strips the literal types that fast-check infers, so that unions can be put together. */
 const one = <T>(...options: Arbitrary<T>[]): Arbitrary<T> => fc.oneof(...options)
@@ -286,7 +287,7 @@ export const entry: Arbitrary<Entry> = fc.record(
 const movedUpTo = { upTo: orNull(position), after: orNull(key), hasAll: fc.boolean() }
 
 const transfer = fc.oneof(fc.constant(-1), count)
-const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
+const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({
     type: kind('link-request'),
     epoch,
@@ -343,7 +344,8 @@ const chainMessage: Arbitrary<ChainMessage> = one<ChainMessage>(
   fc.record({ type: kind('barrier-reply'), epoch, query: count, commit: seq }),
   fc.record({ type: kind('config'), epoch, config }),
   fc.record({ type: kind('config-request'), epoch }),
-  fc.record({ type: kind('other'), epoch, payload: bytes }),
+  fc.record({ type: kind('encoded'), payload: bytes }),
+  fc.record({ type: kind('pubsub'), payload: bytes }),
   fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
   fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
   fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),

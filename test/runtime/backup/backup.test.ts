@@ -24,6 +24,7 @@ import { decodeItems } from '../../../server/backup/format.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
 import { runProgram } from '../../support/program-host.ts'
+import { CRAQ } from '../../support/protocols.ts'
 
 const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
 const logger = pino({ level: 'silent' })
@@ -55,6 +56,7 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     clusterName: 'catenary',
     fsync: 'never',
     transport: 'tcp',
+    protocol: CRAQ,
     onReport: () => {},
     onStorageFailed: () => {},
     programRunner: runProgram,

@@ -23,6 +23,7 @@ import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
 import { host } from '../../support/program-host.ts'
+import { replicaIn } from '../../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const cluster = 'sessions'
@@ -108,7 +109,7 @@ class Intruder {
   /** Tries every possible session, with the numbers of answered requests and of later ones. */
   async tryAll(): Promise<string[]> {
     const heard = new Set<string>()
-    const last = solo.server.replica(CHAIN)?.log.last ?? 0
+    const last = replicaIn(solo.server, CHAIN)?.log.last ?? 0
     for (let session = 1; session <= last; session++) {
       const replies = [1, 2, 3, 4].map((number) => this.write(OWN, session, number, number))
       for (const reply of await Promise.all(replies))
@@ -140,10 +141,10 @@ test('a foreign session and one that never was have the same answer, which rests
   expect(foreign).toBeGreaterThan(0)
   const answers: string[] = []
   for (const session of [foreign, 1_000_000]) {
-    const before = solo.server.replica(CHAIN)?.log.last ?? 0
+    const before = replicaIn(solo.server, CHAIN)?.log.last ?? 0
     const reply = await mallory.write(OWN, session)
     const text = reply.type === 'failed' ? reply.failure.message.replace(String(session), 'N') : ''
-    answers.push(`${text} after ${(solo.server.replica(CHAIN)?.log.last ?? 0) - before}`)
+    answers.push(`${text} after ${(replicaIn(solo.server, CHAIN)?.log.last ?? 0) - before}`)
   }
   expect(answers[0]).toMatch(/^client session N is unknown to c0.* after 1$/)
   expect(answers[1]).toBe(answers[0])

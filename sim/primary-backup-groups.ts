@@ -3,7 +3,7 @@ import type { Entry } from '../protocol/entry.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import { PrimaryBackupHost } from '../replication/primary-backup/host.ts'
 import { isPrimary, type PrimaryBackup } from '../replication/primary-backup/state.ts'
-import { CopyGroups, isFormed, type MakeSimHost } from './copy-groups.ts'
+import { CopyGroups, isFormed } from './copy-groups.ts'
 import { checkSurvives } from './rules/committed-entries.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
@@ -11,15 +11,15 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * Primaries and their backups. The manager forms and changes them as it does chains. Nothing may be called
  * committed that a member could still lose.
  */
-export class StarGroups extends CopyGroups {
+export class PrimaryBackupGroups extends CopyGroups {
   protected readonly sameness = 'CleanMeansCommitted'
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
-    checkSurvives(entry, server.name, starAt(server, chain)?.config ?? null, (member) => {
+    checkSurvives(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
       // A store applies late. The entry may have committed in its own epoch, before this newcomer was one.
-      if (!member.serving && entry.epoch < (starAt(server, chain)?.config?.epoch ?? 0)) return true
+      if (!member.serving && entry.epoch < (stateAt(server, chain)?.config?.epoch ?? 0)) return true
       const found = this.servers.find(({ id }) => id === member.server)
-      const replica = found === undefined ? null : (starAt(found, chain)?.replica ?? null)
+      const replica = found === undefined ? null : (stateAt(found, chain)?.replica ?? null)
       return replica?.incarnation !== member.incarnation || found?.durablyHolds(chain, entry) !== null
     })
   }
@@ -28,10 +28,10 @@ export class StarGroups extends CopyGroups {
   check(): void {
     for (const [chain, log] of this.logs) {
       for (const server of this.servers) {
-        const star = starAt(server, chain)
-        const isMember = star?.config != null && memberOf(star.config, server.id) !== null
-        if (star === null || !isMember || !star.replica.serving) continue
-        if (star.replica.log.commit.seq === log.last) log.checkStore(star.replica.store, server.name)
+        const state = stateAt(server, chain)
+        const isMember = state?.config != null && memberOf(state.config, server.id) !== null
+        if (state === null || !isMember || !state.replica.serving) continue
+        if (state.replica.log.commit.seq === log.last) log.checkStore(state.replica.store, server.name)
       }
     }
   }
@@ -39,22 +39,20 @@ export class StarGroups extends CopyGroups {
   isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
     return isFormed(formed, wanted, (name) => {
       const server = this.servers.find(({ id }) => id === name)
-      return server === undefined ? null : (starAt(server, chain)?.replica ?? null)
+      return server === undefined ? null : (stateAt(server, chain)?.replica ?? null)
     })
   }
 
   protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
-    const star = starAt(server, chain)
-    if (star === null) return null
-    const { serving, log, walDurable, reportState } = star.replica
-    const role = isPrimary(star) ? 'primary' : 'backup'
-    return `${role} in epoch ${star.config?.epoch}, serving ${serving}, last ${log.last}, durable ${walDurable}, commit ${log.commit.seq}, report ${reportState}`
+    const state = stateAt(server, chain)
+    if (state === null) return null
+    const { serving, log, walDurable, reportState } = state.replica
+    const role = isPrimary(state) ? 'primary' : 'backup'
+    return `${role} in epoch ${state.config?.epoch}, serving ${serving}, last ${log.last}, durable ${walDurable}, commit ${log.commit.seq}, report ${reportState}`
   }
 }
 
-export const starHosts: MakeSimHost = () => (hosted) => new PrimaryBackupHost(hosted)
-
-function starAt(server: SimDataServer, chain: ChainId): PrimaryBackup | null {
+function stateAt(server: SimDataServer, chain: ChainId): PrimaryBackup | null {
   const hosted = server.hosted(chain)
-  return hosted instanceof PrimaryBackupHost ? hosted.star : null
+  return hosted instanceof PrimaryBackupHost ? hosted.state : null
 }

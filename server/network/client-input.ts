@@ -1,11 +1,12 @@
 /** The requests of one native client, which wait in their order until the scheduler gives it time. */
-import type { Principal } from '../protocol/access.ts'
-import type { ClientMessage } from '../protocol/client-messages.ts'
-import type { Batch } from '../protocol/codec/batch.ts'
-import { FrameError } from '../protocol/frame.ts'
-import type { HeldBytes, Holder } from '../transport/held-bytes.ts'
-import type { Outgoing } from './network/outgoing.ts'
-import type { Scheduler, WorkQueue } from './scheduler.ts'
+
+import type { Principal } from '../../protocol/access.ts'
+import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { Batch } from '../../protocol/codec/batch.ts'
+import { FrameError } from '../../protocol/frame.ts'
+import type { Holder } from '../../transport/held-bytes.ts'
+import type { ServerContext } from '../context.ts'
+import type { WorkQueue } from '../scheduler.ts'
 
 /** A connection is not read further while so many bytes of its requests wait. */
 const PAUSE_BYTES = 256 * 1024
@@ -16,18 +17,6 @@ const SHORT_READS_MAX = 16
 
 /** A payload as it has arrived, or its messages if it is decoded already. */
 export type Payload = Uint8Array | Batch
-
-export interface InputServer {
-  readonly scheduler: Scheduler
-  readonly outgoing: Outgoing
-  /** Counts the waiting requests of all clients. */
-  readonly held: HeldBytes
-  /**
-   * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
-   */
-  open(client: string, payload: Payload, principal: Principal): readonly ClientMessage[]
-  handle(client: string, message: ClientMessage, principal: Principal): void
-}
 
 interface Waiting {
   readonly payload: Payload
@@ -42,13 +31,13 @@ export class ClientInput implements Holder {
   readonly queue: WorkQueue
   heldBytes = 0
   readonly #client: string
-  readonly #server: InputServer
+  readonly #server: ServerContext
   #waiting: Waiting[] = []
   /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
 
-  constructor(client: string, server: InputServer) {
+  constructor(client: string, server: ServerContext) {
     this.#client = client
     this.#server = server
     this.queue = server.scheduler.queue(() => this.#work())
@@ -67,7 +56,7 @@ export class ClientInput implements Holder {
     this.#waiting = []
     this.#first = 0
     this.heldBytes = 0
-    this.#server.held.forget(this)
+    this.#server.incoming.held.forget(this)
   }
 
   giveUp(reason: string): void {
@@ -104,11 +93,11 @@ export class ClientInput implements Holder {
   /** @returns false if the slice is over before the last message. */
   #handleMessages(waiting: Waiting): boolean {
     const { payload, principal } = waiting
-    waiting.messages ??= this.#server.open(this.#client, payload, principal)
+    waiting.messages ??= this.#server.incoming.requestsIn(this.#client, payload, principal)
     const { messages } = waiting
     for (let shortReads = 0; waiting.handled < messages.length; ) {
       const message = messages[waiting.handled++] as ClientMessage
-      this.#server.handle(this.#client, message, principal)
+      this.#server.native.onMessage(this.#client, message, principal)
       if (isShortRead(message) && ++shortReads % SHORT_READS_MAX !== 0) continue
       if (waiting.handled < messages.length && this.queue.isOver) return false
     }
@@ -116,8 +105,8 @@ export class ClientInput implements Holder {
   }
 
   #balance(): void {
-    const { held, outgoing } = this.#server
-    held.look(this)
+    const { incoming, outgoing } = this.#server
+    incoming.held.look(this)
     const isFull = this.heldBytes > PAUSE_BYTES
     if (isFull !== this.#isPaused) outgoing.carrier.setPaused?.(this.#client, isFull)
     this.#isPaused = isFull

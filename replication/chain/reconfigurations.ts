@@ -3,86 +3,80 @@
  * and for how long no write committed. The line is written when the first write of the new epoch has
  * committed, or when it is clear that nobody writes.
  */
-import { describe } from '../chain/configuration.ts'
-import type { Replica } from '../chain/state.ts'
-import { type ChainConfig, headOf } from '../protocol/chain-config.ts'
-import { type ChainId, type Epoch, NO_SEQ, type Seq, type ServerId } from '../protocol/ids.ts'
-import type { Logger } from '../runtime/logger.ts'
+import { describe } from '../../chain/configuration.ts'
+import type { Replica } from '../../chain/state.ts'
+import { type ChainConfig, headOf } from '../../protocol/chain-config.ts'
+import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
+import type { Logger } from '../../runtime/logger.ts'
 
 /** After this time without a write, the line is written without an end. */
 const QUIET_MS = 5000
 
-/** The known facts about one chain. */
-interface Chain {
-  config: ChainConfig | null
-  count: number
-  commit: Seq
-  /** When an entry was last seen to commit; null: never in this incarnation. */
-  committedMs: number | null
-  /** Since when entries have waited while none committed; null: none waits. */
-  waitingSinceMs: number | null
-  open: { readonly before: ChainConfig | null; readonly config: ChainConfig; readonly sinceMs: number } | null
-  why: { readonly epoch: Epoch; readonly reason: string } | null
-}
-
 export class Reconfigurations {
+  /** How many configurations the replica has adopted. */
+  count = 0
   readonly #self: ServerId
   readonly #logger: Logger
-  readonly #chains = new Map<ChainId, Chain>()
+  #config: ChainConfig | null = null
+  #commit: Seq = NO_SEQ
+  /** When an entry was last seen to commit; null: never in this process. */
+  #committedMs: number | null = null
+  /** Since when entries have waited while none committed; null: none waits. */
+  #waitingSinceMs: number | null = null
+  /** The change whose line is not written yet. */
+  #open: {
+    readonly before: ChainConfig | null
+    readonly config: ChainConfig
+    readonly sinceMs: number
+  } | null = null
+  #why: { readonly epoch: Epoch; readonly reason: string } | null = null
 
   constructor(self: ServerId, logger: Logger) {
     this.#self = self
     this.#logger = logger
   }
 
-  countOf(chain: ChainId): number {
-    return this.#chains.get(chain)?.count ?? 0
-  }
-
   /** Notes the reason that the coordinators' znode gives for a configuration. */
-  heardWhy({ chain, epoch }: ChainConfig, reason: string | null): void {
-    if (reason !== null) this.#chain(chain).why = { epoch, reason }
+  heardWhy({ epoch }: ChainConfig, reason: string | null): void {
+    if (reason !== null) this.#why = { epoch, reason }
   }
 
   /** Looks at a replica that had something to do in this iteration. */
   look(replica: Replica): void {
-    const { chain, config, log, nowMs } = replica
-    const known = this.#chain(chain)
-    if (config !== null && config.epoch > (known.config?.epoch ?? 0)) this.#adopted(known, config, nowMs)
+    const { config, log, nowMs } = replica
+    if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#adopted(config, nowMs)
     const { seq } = log.commit
-    if (seq !== known.commit) {
-      this.#close(known, nowMs)
-      known.commit = seq
-      known.committedMs = nowMs
-      known.waitingSinceMs = log.last > seq ? nowMs : null
-    } else if (known.waitingSinceMs === null && log.last > seq) known.waitingSinceMs = nowMs
+    if (seq !== this.#commit) {
+      this.#close(nowMs)
+      this.#commit = seq
+      this.#committedMs = nowMs
+      this.#waitingSinceMs = log.last > seq ? nowMs : null
+    } else if (this.#waitingSinceMs === null && log.last > seq) this.#waitingSinceMs = nowMs
   }
 
-  #adopted(known: Chain, config: ChainConfig, nowMs: number): void {
-    this.#close(known, null)
-    if (headOf(config)?.server === this.#self) known.open = { before: known.config, config, sinceMs: nowMs }
-    known.config = config
-    known.count++
+  #adopted(config: ChainConfig, nowMs: number): void {
+    this.#close(null)
+    if (headOf(config)?.server === this.#self) this.#open = { before: this.#config, config, sinceMs: nowMs }
+    this.#config = config
+    this.count++
   }
 
   tick(nowMs: number): void {
-    for (const known of this.#chains.values()) {
-      if (known.open !== null && nowMs - known.open.sinceMs > QUIET_MS) this.#close(known, null)
-    }
+    if (this.#open !== null && nowMs - this.#open.sinceMs > QUIET_MS) this.#close(null)
   }
 
   /** @param committedMs - when the first write of the epoch committed; null: none did. */
-  #close(known: Chain, committedMs: number | null): void {
-    if (known.open === null) return
-    const { before, config } = known.open
-    known.open = null
-    const why = known.why?.epoch === config.epoch ? known.why.reason : null
+  #close(committedMs: number | null): void {
+    if (this.#open === null) return
+    const { before, config } = this.#open
+    this.#open = null
+    const why = this.#why?.epoch === config.epoch ? this.#why.reason : null
     const stillMs =
-      committedMs === null || known.committedMs === null ? null : Math.round(committedMs - known.committedMs)
+      committedMs === null || this.#committedMs === null ? null : Math.round(committedMs - this.#committedMs)
     const waitedMs =
-      committedMs === null || known.waitingSinceMs === null
+      committedMs === null || this.#waitingSinceMs === null
         ? null
-        : Math.round(committedMs - known.waitingSinceMs)
+        : Math.round(committedMs - this.#waitingSinceMs)
     const { left, joined } = difference(before, config)
     this.#logger.info(
       {
@@ -99,23 +93,6 @@ export class Reconfigurations {
       },
       storyOf({ before, config, left, joined, why, stillMs, waitedMs, committed: committedMs !== null }),
     )
-  }
-
-  #chain(chain: ChainId): Chain {
-    let known = this.#chains.get(chain)
-    if (known === undefined) {
-      known = {
-        config: null,
-        count: 0,
-        commit: NO_SEQ,
-        committedMs: null,
-        waitingSinceMs: null,
-        open: null,
-        why: null,
-      }
-      this.#chains.set(chain, known)
-    }
-    return known
   }
 }
 

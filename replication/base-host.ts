@@ -1,0 +1,209 @@
+import type { LogRecord } from '../chain/events.ts'
+import type { ChainConfig } from '../protocol/chain-config.ts'
+import { CodecError } from '../protocol/codec/fields.ts'
+import type { ChangesResult, Failure, ReadResult, WriteResult } from '../protocol/commands.ts'
+import { entryBytes } from '../protocol/entry.ts'
+import {
+  asEpoch,
+  asSeq,
+  type ChainId,
+  type Epoch,
+  type Millis,
+  NO_EPOCH,
+  type Position,
+  type RequestId,
+  type ServerId,
+} from '../protocol/ids.ts'
+import type { ReplicaMessage } from '../protocol/peer-messages.ts'
+import type { ReplicaStatus } from '../protocol/status.ts'
+import type { ServerContext } from '../server/context.ts'
+import type { HostEvent, HostOptions, ReplicaHost } from '../server/hosting/replica-host.ts'
+import type { DeferredStore } from '../server/storage/deferred-store.ts'
+
+/** Declares the messages of a protocol, and how they travel. */
+export interface Messages<Message> {
+  pack(message: Message): ReplicaMessage
+  /** @throws {CodecError} it is no message of this protocol. */
+  unpack(message: ReplicaMessage): Message
+}
+
+/** Declares messages that travel in the protocol's own bytes. `decode` throws `CodecError` for other bytes. */
+export const encodedMessages = <Message>(
+  encode: (message: Message) => Uint8Array,
+  decode: (payload: Uint8Array) => Message,
+): Messages<Message> => ({
+  pack: (message) => ({ type: 'encoded', payload: encode(message) }),
+  unpack: (message) => {
+    if (message.type !== 'encoded') throw new CodecError(`${message.type} is a message of chains`)
+    return decode(message.payload)
+  },
+})
+
+/** Everything that can happen to a replica whose protocol has these messages. */
+export type ProtocolEvent<Message> =
+  | HostEvent
+  | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
+  | { readonly type: 'message'; readonly from: ServerId; readonly message: Message }
+  /** The store would survive a power cut with everything that it held when `flushStore` was called. */
+  | { readonly type: 'store-flushed' }
+  /** The iteration ends. */
+  | { readonly type: 'flush' }
+
+/**
+ * Makes a record of the write-ahead log from a protocol's own bytes. Each replica numbers its own records 1,
+ * 2, 3 and so on. A `durable` event names that number as `position.seq`.
+ */
+export const encodedRecord = (number: number, payload: Uint8Array): LogRecord => ({
+  type: 'encoded',
+  to: { epoch: RECORD_EPOCH, seq: asSeq(number) },
+  payload,
+})
+
+/** The format of the log has room for an epoch in every record. Nobody reads that of an encoded one. */
+const RECORD_EPOCH = asEpoch(1)
+/** A new entry is written to the log, sent to the successor, and applied to the store. */
+const ENTRY_COPIES = 3
+
+/**
+ * The part of a host that all protocols share. It turns the server's calls into events for `run`, and offers
+ * the effects that a protocol needs: send, persist and reply.
+ *
+ * @typeParam OwnEvent - events that the protocol gives to itself.
+ */
+export abstract class BaseHost<Message, OwnEvent extends { readonly type: string } = never>
+  implements ReplicaHost
+{
+  readonly chain: ChainId
+  readonly store: DeferredStore
+  protected readonly server: ServerContext
+  readonly #messages: Messages<Message>
+  #isTouched = false
+  /** Whether its background work has had to wait for the next iteration. */
+  #isPostponed = false
+  #ticksSinceRead = 0
+
+  constructor(options: HostOptions, messages: Messages<Message>) {
+    this.chain = options.chain
+    this.store = options.store
+    this.server = options.server
+    this.#messages = messages
+  }
+
+  abstract readonly config: ChainConfig | null
+  abstract readonly held: ReplicaHost['held']
+  abstract readonly status: ReplicaStatus
+  abstract restore(records: readonly LogRecord[]): void
+  /** Makes one step of the protocol. */
+  protected abstract run(event: ProtocolEvent<Message> | OwnEvent): void
+
+  // What the server calls.
+
+  get keyCount(): number | null {
+    return this.store.keyCount
+  }
+
+  get hasReaders(): boolean {
+    return this.#ticksSinceRead < 2
+  }
+
+  setClock(nowMs: Millis, wallMs: Millis): void {
+    this.run({ type: 'clock', nowMs, wallMs })
+  }
+
+  step(event: ProtocolEvent<Message> | OwnEvent): void {
+    if (event.type === 'tick') this.#ticksSinceRead++
+    else if (event.type === 'read') this.noteReader()
+    this.run(event)
+    this.#touch()
+  }
+
+  receive(from: ServerId, packed: ReplicaMessage): void {
+    let message: Message
+    try {
+      message = this.#messages.unpack(packed)
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error
+      return this.note(`dropped a message of ${from} that is not of this protocol: ${error.message}`)
+    }
+    this.step({ type: 'message', from, message })
+  }
+
+  flush(): void {
+    this.run({ type: 'flush' })
+    this.#isTouched = false
+    if (this.#isPostponed) this.#touch()
+    this.#isPostponed = false
+  }
+
+  onStoreFlushed(applied: Position, memberEpoch: Epoch): void {
+    this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
+  }
+
+  #touch(): void {
+    if (this.#isTouched) return
+    this.#isTouched = true
+    this.server.iteration.touch(this)
+  }
+
+  // What the protocol calls.
+
+  send(to: ServerId, message: Message): void {
+    this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
+  }
+
+  /** Appends to the write-ahead log. A `durable` event follows. */
+  persist(record: LogRecord): void {
+    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * entryBytes(record.entry))
+    this.server.log.append(this.chain, record)
+  }
+
+  /** Lets the log drop the encoded records up to this number. */
+  releaseRecords(upTo: number): void {
+    this.server.log.onStoreFlushed(this.chain, upTo, NO_EPOCH)
+  }
+
+  /** Makes the store durable. One `store-flushed` event answers each call, in order. */
+  flushStore(): void {
+    this.store
+      .flush()
+      .then(
+        () => this.config?.removed || this.step({ type: 'store-flushed' }),
+        (error) => this.server.failStorage(error),
+      )
+      .catch(this.server.ports.onBug)
+  }
+
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+    this.#listenerOf(request).reply(request, result)
+  }
+
+  /** Whether anybody still waits for the answer to a request. */
+  isWanted(request: RequestId): boolean {
+    return this.#listenerOf(request).isWanted(request)
+  }
+
+  /** Goes on with a request when the scheduler gives its connection time, unless nobody wants it by then. */
+  later(request: RequestId, piece: () => void): void {
+    this.#listenerOf(request).later(request, piece)
+  }
+
+  #listenerOf(request: RequestId) {
+    return request < 0 ? this.server.local : this.server.native
+  }
+
+  /** Whether a step of background work may begin now. After a no, a `flush` follows in the next iteration. */
+  mayWork(): boolean {
+    this.#isPostponed = !this.server.iteration.hasTime
+    return !this.#isPostponed
+  }
+
+  /** Notes that a read depends on this replica, here or at another server. */
+  protected noteReader(): void {
+    this.#ticksSinceRead = 0
+  }
+
+  /** Writes one line to the operator's log. */
+  note(text: string): void {
+    this.server.ports.logger.info({ chain: this.chain }, text)
+  }
+}

@@ -1,0 +1,110 @@
+import { replicaStatus } from '../../chain/configuration.ts'
+import type { DeferredEvent, ReplicaEvent } from '../../chain/events.ts'
+import { expiresSoon, waitsForNothing } from '../../chain/housekeeping.ts'
+import { bytesOnWay } from '../../chain/recovery/snapshot-outgoing.ts'
+import { newestGiven, ownKeyCount } from '../../chain/slots/slot-owner.ts'
+import { createReplica, isHead, type Replica } from '../../chain/state.ts'
+import { step } from '../../chain/step.ts'
+import { newestOf } from '../../chain/write-path.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { Key, Seq, ServerId } from '../../protocol/ids.ts'
+import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
+import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ProtocolEvent } from '../base-host.ts'
+import { OutboxHost } from './outbox-host.ts'
+import { Reconfigurations } from './reconfigurations.ts'
+
+/** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
+export class ChainHost extends OutboxHost {
+  readonly replica: Replica
+  readonly #reconfigurations: Reconfigurations
+  /** The state just before the last tick. */
+  #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
+  #wasIdle = false
+
+  constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
+    super(options)
+    this.replica = createReplica(options)
+    this.#reconfigurations = new Reconfigurations(options.self, options.server.ports.logger)
+  }
+
+  protected run(event: ProtocolEvent<ChainMessage> | DeferredEvent): void {
+    if (event.type === 'tick') {
+      this.#wasIdle = this.#isUnchanged && !expiresSoon(this.replica)
+      this.#ticked = { last: this.replica.log.last, config: this.replica.config }
+      this.#reconfigurations.tick(this.replica.nowMs)
+    } else if (event.type === 'config') this.#reconfigurations.heardWhy(event.config, event.reason ?? null)
+    this.stepCore(event)
+  }
+
+  protected stepCore(event: ReplicaEvent): void {
+    step(this.replica, event, this)
+  }
+
+  override receive(from: ServerId, message: ReplicaMessage): void {
+    if (message.type === 'version-query') this.noteReader()
+    super.receive(from, message)
+  }
+
+  override flush(): void {
+    super.flush()
+    this.#noteOnWay()
+    if (this.config !== null) this.#reconfigurations.look(this.replica)
+  }
+
+  maySend(to: ServerId): boolean {
+    this.#noteOnWay()
+    return this.server.shares.maySend(this.chain, to)
+  }
+
+  #noteOnWay(): void {
+    const { downstream } = this.replica
+    const bytes = downstream === null ? 0 : bytesOnWay(downstream)
+    this.server.shares.note(this.chain, downstream?.server ?? null, bytes)
+  }
+
+  get config(): ChainConfig | null {
+    return this.replica.config
+  }
+
+  get status(): ReplicaStatus {
+    return replicaStatus(this.replica)
+  }
+
+  override get keyCount(): number | null {
+    return ownKeyCount(this.replica)
+  }
+
+  get isHandingOver(): boolean {
+    return newestGiven(this.replica) !== null
+  }
+
+  get delegationCount(): number {
+    return this.replica.delegations.count
+  }
+
+  get configurationCount(): number {
+    return this.#reconfigurations.count
+  }
+
+  get isIdle(): boolean {
+    return this.#wasIdle && this.#isUnchanged
+  }
+
+  get #isUnchanged(): boolean {
+    const { log, config } = this.replica
+    return this.#ticked?.last === log.last && this.#ticked.config === config && waitsForNothing(this.replica)
+  }
+
+  newestSize(key: Key): number | null {
+    const { replica } = this
+    if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
+    return newestOf(replica, key)?.value.length ?? -1
+  }
+}
+
+/** Lets the simulator and tests look inside a host. Null: there is none, or it is not a chain's. */
+export const chainReplicaOf = (host: ReplicaHost | null): Replica | null =>
+  host instanceof ChainHost ? host.replica : null

@@ -1,0 +1,77 @@
+import type { DeferredEvent, Holder, LogRecord, Outbox } from '../../chain/events.ts'
+import { restoreReplica } from '../../chain/recovery/restore.ts'
+import { isDamaged } from '../../chain/recovery/unreadable.ts'
+import type { Replica } from '../../chain/state.ts'
+import type { Addressee } from '../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { CodecError } from '../../protocol/codec/fields.ts'
+import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
+import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import { BaseHost, type Messages } from '../base-host.ts'
+
+/** The wire knows the chain's messages, so they travel as they are. */
+const CHAIN_MESSAGES: Messages<ChainMessage> = {
+  pack: (message) => message,
+  unpack: (message) => {
+    if (message.type === 'encoded') throw new CodecError('a chain has no encoded messages')
+    return message
+  },
+}
+
+/**
+ * Is the `Outbox` of a `Replica` of chain/: each effect goes straight to the part of the server that carries
+ * it out. Primary/backup uses it too, because it is built from the same code.
+ */
+export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> implements Outbox {
+  abstract readonly replica: Replica
+
+  constructor(options: HostOptions) {
+    super(options, CHAIN_MESSAGES)
+  }
+
+  get held(): ReplicaHost['held'] {
+    return heldBy(this.replica)
+  }
+
+  get writesOrdered(): number {
+    return this.replica.counters.writes
+  }
+
+  restore(records: readonly LogRecord[]): void {
+    restoreReplica(this.replica, records, this)
+  }
+
+  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+    this.server.peers.tellChain(chain, to, message)
+  }
+
+  isSynced(): boolean {
+    return this.server.durability.policy === 'sync'
+  }
+
+  defer(event: DeferredEvent): void {
+    this.later(event.request, () => this.step(event))
+  }
+
+  recall(holder: Holder, key: Key): void {
+    this.server.delegations.recall(holder, this.chain, key)
+  }
+
+  report(report: ReplicaReport): void {
+    this.server.options.onReport(this.chain, report)
+  }
+}
+
+/**
+ * Returns what a registration may say about a replica's disk. Null if the replica never served or is no whole
+ * copy.
+ */
+export function heldBy(replica: Replica): ReplicaHost['held'] {
+  const { store, log, incoming } = replica
+  if (store.meta.memberEpoch === 0 || incoming !== null) return null
+  // A chain that was served but never written to must also come back after a power cut.
+  const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
+  const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
+  return isDamaged(replica) ? { ...held, unreadable: replica.unread?.seq ?? NO_SEQ } : held
+}

@@ -1,0 +1,26 @@
+/** Joins each protocol of the list in protocol/replication.ts to its code. */
+import type { Rng } from '../coordinator/raft/events.ts'
+import { PROTOCOLS, type Replication } from '../protocol/replication.ts'
+import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
+import { ChainHost } from './chain/host.ts'
+import { PrimaryBackupHost } from './primary-backup/host.ts'
+import { QuorumHost } from './quorum/quorum-host.ts'
+
+/** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
+type RngFor = (label: string) => Rng
+
+const quorumHost = (lease: boolean) => (options: HostOptions, rngFor: RngFor) =>
+  new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
+
+const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => ReplicaHost> = {
+  craq: (options) => new ChainHost(options),
+  chain: (options) => new ChainHost({ ...options, tailReadsOnly: true }),
+  raft: quorumHost(false),
+  'raft-lease': quorumHost(true),
+  'primary-backup': (options) => new PrimaryBackupHost(options),
+}
+
+export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({
+  ...PROTOCOLS[name],
+  makeHost: (options) => HOSTS[name](options, rngFor),
+})

@@ -1,0 +1,159 @@
+/** The server's part in client caches. Which keys are delegated to whom is known only to the replicas. */
+import type { Holder } from '../../chain/events.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { mayOver, ownerOf, type Principal } from '../../protocol/access.ts'
+import type { ClientMessage } from '../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type { ReadCommand } from '../../protocol/commands.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
+import { supports } from '../../protocol/replication.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { ServerContext } from '../context.ts'
+
+/** A return within this time is prompt, and has no consequences. */
+const PROMPT_MS = 20
+/** After a late return, the user gets no delegation for this many times as long as it took. */
+const PAUSE_FACTOR = 10
+
+/** One delegation. The client chooses `call`, and may use the same number for many. */
+interface Held extends Holder {
+  readonly chain: ChainId
+  readonly key: Key
+}
+
+interface User {
+  /** When each delegation that is still awaited was asked for, the oldest first. */
+  readonly recalls: Map<string, number>
+  pausedUntilMs: number
+}
+
+export class Delegations {
+  readonly #server: ServerContext
+  readonly #slowHolders: SlowHolders
+  /** When the last delegation from before the restart has surely ended. */
+  #inheritedUntilMs = 0
+
+  constructor(server: ServerContext) {
+    const { clock, memory } = server.ports
+    const delegationMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
+    this.#server = server
+    this.#slowHolders = new SlowHolders(delegationMs, () => clock.nowMs())
+    // Rule: restart-forgets-delegations
+    if (memory?.delegated === true) this.#inheritedUntilMs = clock.nowMs() + delegationMs
+  }
+
+  /** Whether clients may still answer reads on behalf of this server. */
+  get mayExist(): boolean {
+    const { ports, replicas } = this.#server
+    if (ports.clock.nowMs() < this.#inheritedUntilMs) return true
+    return [...replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
+  }
+
+  /**
+   * Whether the answer to this read may be a delegation. A write waits for the clients that answer reads of
+   * its key by themselves. So whoever may only read could keep writers waiting, and gets no delegation.
+   */
+  mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
+    if (!supports(this.#server.options.protocol, 'delegations')) return false
+    if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
+    return (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#writeDown()
+  }
+
+  /** Writes down that delegations exist, because the server has to wait for them after a restart. */
+  #writeDown(): boolean {
+    try {
+      this.#server.ports.memory?.learnDelegated()
+      return true
+    } catch (error) {
+      this.#server.failStorage(asError(error))
+      return false
+    }
+  }
+
+  /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
+  recall({ client, call }: Holder, chain: ChainId, key: Key): void {
+    this.#slowHolders.recalled({ client, call, chain, key })
+    this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
+  }
+
+  onReturned(
+    client: string,
+    { call, chain, key }: ClientMessage & { type: 'returned' },
+    principal: Principal,
+  ): void {
+    if (!principal.member && this.#slowHolders.isOfOtherUser(ownerOf(principal), client)) return
+    this.#slowHolders.returned({ client, call, chain, key })
+    this.#server.replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
+  }
+}
+
+/**
+ * Keeps one user from holding up the writes of everybody. A write waits until the delegations of its keys
+ * have been returned, and all later writes of the chain wait behind it. So a user who returns one late, or
+ * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
+ */
+class SlowHolders {
+  readonly #delegationMs: number
+  readonly #nowMs: () => number
+  readonly #users = new Map<string, User>()
+  /** The clients that may have delegations, in the order of their newest ones. They may have disconnected. */
+  readonly #clients = new Map<string, { readonly user: User; readonly untilMs: number }>()
+
+  constructor(delegationMs: number, nowMs: () => number) {
+    this.#delegationMs = delegationMs
+    this.#nowMs = nowMs
+  }
+
+  /** Returns whether this client of this user may get a delegation now, and notes that it may have one. */
+  admits(owner: string, client: string): boolean {
+    if (this.isOfOtherUser(owner, client)) return false
+    const nowMs = this.#nowMs()
+    const user = this.#users.get(owner) ?? { recalls: new Map(), pausedUntilMs: 0 }
+    this.#users.set(owner, user)
+    this.#endUnreturned(user, nowMs)
+    const [oldestMs = nowMs] = user.recalls.values()
+    if (nowMs < user.pausedUntilMs || nowMs - oldestMs > PROMPT_MS) return false
+    this.#clients.delete(client)
+    for (const [name, { untilMs }] of this.#clients) {
+      if (untilMs > nowMs) break
+      this.#clients.delete(name)
+    }
+    // A delegation may be asked for at its very end, and its return still has to be recognised.
+    this.#clients.set(client, { user, untilMs: nowMs + 2 * this.#delegationMs })
+    return true
+  }
+
+  recalled(held: Held): void {
+    const recalls = this.#clients.get(held.client)?.user.recalls
+    if (recalls?.has(nameOf(held)) === false) recalls.set(nameOf(held), this.#nowMs())
+  }
+
+  /** Whether the delegations of this client are another user's, who was connected under its name before. */
+  isOfOtherUser(owner: string, client: string): boolean {
+    const known = this.#clients.get(client)
+    return known !== undefined && known.user !== this.#users.get(owner) && known.untilMs > this.#nowMs()
+  }
+
+  /** Only a return that names exactly what was recalled counts, because no other one lets the write go on. */
+  returned(held: Held): void {
+    const user = this.#clients.get(held.client)?.user
+    if (user !== undefined) this.#end(user, nameOf(held), this.#nowMs())
+  }
+
+  #endUnreturned(user: User, nowMs: number): void {
+    for (const [name, sinceMs] of user.recalls) {
+      if (nowMs - sinceMs < this.#delegationMs) break
+      this.#end(user, name, nowMs)
+    }
+  }
+
+  #end(user: User, name: string, nowMs: number): void {
+    const sinceMs = user.recalls.get(name) ?? nowMs
+    user.recalls.delete(name)
+    const waitedMs = Math.min(nowMs - sinceMs, this.#delegationMs)
+    if (waitedMs > PROMPT_MS)
+      user.pausedUntilMs = Math.max(user.pausedUntilMs, sinceMs + waitedMs * (1 + PAUSE_FACTOR))
+  }
+}
+
+const nameOf = ({ client, call, chain, key }: Held): string => JSON.stringify([client, call, chain, key])

@@ -1,0 +1,56 @@
+/** Routes the messages between data servers: those of replicas, and what Redis clients publish. */
+import { type Addressee, addressed } from '../../protocol/chain-config.ts'
+import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
+import type { ServerContext } from '../context.ts'
+
+/** Nothing is published to a server while more than this waits for it. The link breaks at four times that. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024
+
+export class Peers {
+  /** Hears what the Redis clients of other servers publish. */
+  onPublished: (payload: Uint8Array) => void = () => {}
+  readonly #server: ServerContext
+  /** Messages from one chain to another whose replicas are both here. */
+  readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
+
+  constructor(server: ServerContext) {
+    this.#server = server
+  }
+
+  /** Takes a message of another server. One for a chain without a replica here is dropped. */
+  receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
+    if (message.type === 'pubsub') this.onPublished(message.payload)
+    else this.#server.replicas.get(chain)?.receive(from, message)
+  }
+
+  /** Sends a message to replicas of a chain whose members the sender does not know. */
+  tellChain(chain: ChainId, to: Addressee, message: ReplicaMessage): void {
+    const { id, view, outgoing } = this.#server
+    for (const { server } of addressed(to, view.config(chain)))
+      if (server === id) this.#own.push({ chain, message })
+      else outgoing.toServer(server, chain, message)
+  }
+
+  /** Delivers what this server has sent to itself. The receivers are flushed in the next iteration. */
+  deliverOwn(): void {
+    const { id, replicas } = this.#server
+    for (const { chain, message } of this.#own.splice(0)) replicas.atPresentTime(chain)?.receive(id, message)
+  }
+
+  /**
+   * Publishes to all other servers, at most once, and in order for as long as the link stands. Chains use the
+   * same link. A user who publishes faster than the link takes it is therefore not heard there: otherwise the
+   * link would break, and with it everybody's writes.
+   */
+  publish(payload: Uint8Array): void {
+    const { id, view, outgoing, iteration } = this.#server
+    for (const name of Object.keys(view.map.addresses)) {
+      const server = asServerId(name)
+      const waiting = outgoing.carrier.waitingBytes?.(server) ?? 0
+      if (server === id || waiting > WAITING_BYTES_MAX) continue
+      outgoing.toServer(server, NO_CHAIN, { type: 'pubsub', payload })
+    }
+    iteration.schedule()
+  }
+}
