@@ -101,7 +101,7 @@ export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const sa
   string
 >
 /** The position of a member, and then its name, follow the letter. In a list, the member's number does. */
-export const PLACE_BYTES = 4
+export const POSITION_BYTES = 4
 
 /** A part as its key tells it. */
 export interface Part {
@@ -126,6 +126,6 @@ export function partIn(key: Key): Part | null {
     key: asKey(key.slice(from, end)),
     siblings: asKey(key.slice(0, kindAt)),
     type,
-    member: type === 'list' ? '' : key.slice(kindAt + 1 + PLACE_BYTES),
+    member: type === 'list' ? '' : key.slice(kindAt + 1 + POSITION_BYTES),
   }
 }

@@ -12,7 +12,7 @@ export function ask<Result extends { readonly type: string }>(
   store: RedisStore,
   call: (done: (result: Result | Failure) => void) => void,
 ): Promise<Result> {
-  store.startTurn()
+  store.updateTime()
   return new Promise((resolve, reject) =>
     call((result) =>
       isFailure(result) ? reject(new StoreError(result.code, result.message)) : resolve(result),

@@ -22,7 +22,7 @@ const EVENTS = '__key'
 /** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
 const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
 /** Memory for a subscription besides its name; an estimate. */
-const PLACE_BYTES = 100
+const SUBSCRIPTION_OVERHEAD_BYTES = 100
 /**
  * Limits for all connections together. Patterns have a lower one, because each costs time at every message.
  */
@@ -81,7 +81,7 @@ export class Channels {
     if (names.has(name)) return
     checkName(kind, name)
     const owner = this.#owners.get(client) ?? ownerOf(client.principal ?? ANYBODY)
-    if (!this.#sharesOf(kind).take(owner, name.length + PLACE_BYTES))
+    if (!this.#sharesOf(kind).take(owner, name.length + SUBSCRIPTION_OVERHEAD_BYTES))
       throw new ReplyError('ERR too many subscriptions of this user at this server')
     this.#owners.set(client, owner)
     names.add(name)
@@ -96,7 +96,7 @@ export class Channels {
 
   unsubscribe(client: ClientState, kind: Kind, name: string): void {
     if (!client.subscriptions[kind].delete(name)) return
-    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + PLACE_BYTES)
+    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
     const clients = this.#subscribers[kind].get(name)
     clients?.delete(client)
     if (kind === 'patterns') this.#patternSubscriptions--

@@ -2,7 +2,7 @@ import {
   type CollectionType,
   MEMBERS,
   numberText,
-  PLACE_BYTES,
+  POSITION_BYTES,
   partsOf,
   type Root,
   rootOf,
@@ -25,7 +25,7 @@ export interface CollectionMember {
   readonly name: string
   readonly value: Uint8Array
   /** The place of the member in the order of all members: 1 to 2^32 - 1. */
-  readonly place: number
+  readonly position: number
 }
 
 /** Parts that are read at a time, first and later. Most walks end soon. */
@@ -99,10 +99,10 @@ export class Collection {
   }
 
   /** Yields the members from a place on. */
-  *members(place = 0): Generator<CollectionMember, void> {
-    for (const { id, value } of this.parts(this.#member, placeText(place))) {
-      const name = id.slice(PLACE_BYTES)
-      yield { name, value, place: placeOf(name) }
+  *members(position = 0): Generator<CollectionMember, void> {
+    for (const { id, value } of this.parts(this.#member, positionText(position))) {
+      const name = id.slice(POSITION_BYTES)
+      yield { name, value, position: positionOf(name) }
     }
   }
 
@@ -142,8 +142,8 @@ export class Collection {
   /** Draws one of the members that follow a random place: the first of them may have much room before it. */
   #drawOne(random: () => number): CollectionMember {
     let skipped = Math.floor(random() * NEIGHBOURS)
-    for (let place = Math.floor(random() * 2 ** 32); ; place = 0)
-      for (const member of this.members(place)) if (skipped-- <= 0) return member
+    for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
+      for (const member of this.members(position)) if (skipped-- <= 0) return member
   }
 
   part(kind: string, id: string): Uint8Array | null {
@@ -210,11 +210,11 @@ export function collectionAt(space: Space, key: Key, ...types: readonly Collecti
 export const openCollection = (space: Space, key: Key, type: CollectionType): Collection =>
   collectionAt(space, key, type) ?? new Collection(space, key, { type, born: space.seq, counts: [0, 0] })
 
-const placeText = (place: number): string => numberText(place).slice(-PLACE_BYTES)
-const idOf = (name: string): string => placeText(placeOf(name)) + name
+const positionText = (position: number): string => numberText(position).slice(-POSITION_BYTES)
+const idOf = (name: string): string => positionText(positionOf(name)) + name
 
 /** A hash of 32 bits, without 0: FNV-1a, mixed once more, because it leaves similar names side by side. */
-function placeOf(name: string): number {
+function positionOf(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
   return mixed(hash) || 1

@@ -21,7 +21,7 @@ import { type Args, isBrowsers, RequestReader } from './request-reader.ts'
 import type { Answer, ListenerServices, RedisSession, Serve, SessionCommand } from './session.ts'
 import { refuseWhileSubscribed } from './session.ts'
 import { LIMITS } from './settings.ts'
-import type { Strangers } from './strangers.ts'
+import type { UnauthenticatedClients } from './unauthenticated.ts'
 
 const QUIT_GRACE_MS = 500
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
@@ -30,13 +30,13 @@ const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 export interface ConnectionListener extends ListenerServices {
   /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
   readonly reply: ReplyWriter
-  readonly strangers: Strangers
+  readonly unauthenticated: UnauthenticatedClients
   /** Counts the replies that clients have not read yet. */
   readonly unread: HeldBytes
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
   admit(connection: Connection, command: Command, args: Args): void
-  takePlace(connection: Connection, principal: Principal | null): boolean
+  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean
   onClosed(connection: Connection): void
   onProtocolError(remote: string, reason: string): void
 }
@@ -103,7 +103,7 @@ export class Connection extends ClientState implements RedisSession {
   /** Limits the time for the login. A client that has logged in may be silent for days. */
   #expectLogin(): void {
     if (this.principal !== null) return
-    this.listener.strangers.add(this, (reason) => {
+    this.listener.unauthenticated.add(this, (reason) => {
       if (this.principal === null) this.giveUp(reason)
     })
   }
@@ -112,18 +112,18 @@ export class Connection extends ClientState implements RedisSession {
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
     const known = this.listener.access.identify?.(this.#socket) ?? null
-    if (known === null || this.listener.takePlace(this, known)) this.#principal = known
+    if (known === null || this.listener.takeConnectionSlot(this, known)) this.#principal = known
     else this.giveUp(TOO_MANY_OF_USER)
     return this.#principal
   }
 
   /** @throws {ReplyError} the user has too many connections. */
   set principal(principal: Principal | null) {
-    if (!this.listener.takePlace(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (!this.listener.takeConnectionSlot(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
     if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
     if (principal === null) this.#expectLogin()
-    else this.listener.strangers.forget(this)
+    else this.listener.unauthenticated.forget(this)
   }
 
   get inputBytes(): number {
@@ -179,7 +179,7 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#closed) return
     this.#closed = true
     this.queue.isAbandoned = true
-    this.listener.strangers.forget(this)
+    this.listener.unauthenticated.forget(this)
     this.pipeline.clear()
     this.#held = null
     this.multi.clear()
@@ -265,7 +265,7 @@ export class Connection extends ClientState implements RedisSession {
 
   #next(): Args | null {
     if (this.#broken !== null) return null
-    this.#reader.isStrangers = this.principal === null
+    this.#reader.isUnauthenticated = this.principal === null
     this.#reader.args.area = this.area
     try {
       return this.#reader.next() ? this.#reader.args : null

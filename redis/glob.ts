@@ -44,11 +44,11 @@ const WORD_BITS = 32
  */
 function matchesAllAtOnce(pattern: string, text: string): boolean {
   const { starts, starred } = placesOf(pattern)
-  const bitsOf = (places: readonly number[]): Uint32Array => {
+  const bitsOf = (positions: readonly number[]): Uint32Array => {
     const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
-    for (const place of places) {
-      const word = Math.floor(place / WORD_BITS)
-      bits[word] = (bits[word] ?? 0) | (1 << (place % WORD_BITS))
+    for (const position of positions) {
+      const word = Math.floor(position / WORD_BITS)
+      bits[word] = (bits[word] ?? 0) | (1 << (position % WORD_BITS))
     }
     return bits
   }
@@ -57,7 +57,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
     const code = text.charCodeAt(t)
     const takers =
       takersOf.get(code) ??
-      bitsOf([...starts.keys()].filter((place) => matchOne(pattern, starts[place] ?? 0, code) >= 0))
+      bitsOf([...starts.keys()].filter((position) => matchOne(pattern, starts[position] ?? 0, code) >= 0))
     takersOf.set(code, takers)
     let carried = 0
     for (let i = 0; i < reached.length; i++) {

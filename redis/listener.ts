@@ -26,9 +26,9 @@ import type { Args } from './request-reader.ts'
 import { LIMITS, type Settings, settingsOf } from './settings.ts'
 import { Statistics } from './statistics.ts'
 import type { RedisStore } from './store.ts'
-import { Strangers, type StrangersOptions } from './strangers.ts'
 import { type Route, Topology } from './topology.ts'
 import { Tracking } from './tracking.ts'
+import { UnauthenticatedClients, type UnauthenticatedLimits } from './unauthenticated.ts'
 import { WritesOnWay } from './writes-on-way.ts'
 
 export interface ListenerOptions {
@@ -42,7 +42,7 @@ export interface ListenerOptions {
   /** Default: 10,000. One user may take half of what others leave free. */
   readonly connectionsMax?: number
   /** Default: 1000 connections that have not logged in, and 10 s for each. */
-  readonly strangers?: StrangersOptions
+  readonly unauthenticated?: UnauthenticatedLimits
   /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
   readonly unreadBytesMax?: number
   /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
@@ -82,9 +82,9 @@ export class Listener implements ConnectionListener {
   readonly events: KeyspaceEvents
   readonly tracking: Tracking
   readonly unread: HeldBytes
-  readonly strangers: Strangers
+  readonly unauthenticated: UnauthenticatedClients
   readonly heldReplies: HeldReplies
-  readonly #places: UserShares
+  readonly #connectionSlots: UserShares
   /** The user whose share each connection counts for, once it has logged in. */
   readonly #owners = new Map<Connection, string>()
   readonly #options: ListenerOptions
@@ -99,9 +99,12 @@ export class Listener implements ConnectionListener {
     this.ports = options.programs.ports
     this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
     this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
-    this.#places = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
+    this.#connectionSlots = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
-    this.strangers = new Strangers(options.strangers ?? { countMax, timeoutMs }, this.ports.timers)
+    this.unauthenticated = new UnauthenticatedClients(
+      options.unauthenticated ?? { countMax, timeoutMs },
+      this.ports.timers,
+    )
     this.store = options.store
     this.topology = new Topology(options.store)
     this.access = options.access ?? OPEN_ACCESS
@@ -160,19 +163,19 @@ export class Listener implements ConnectionListener {
   }
 
   /** Counts a connection for this user, or for nobody. @returns false if the user has too many. */
-  takePlace(connection: Connection, principal: Principal | null): boolean {
+  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean {
     const before = this.#owners.get(connection)
     const owner = principal === null ? undefined : ownerOf(principal)
     if (owner === before) return true
-    if (owner !== undefined && !this.#places.take(owner)) return false
-    if (before !== undefined) this.#places.leave(before)
+    if (owner !== undefined && !this.#connectionSlots.take(owner)) return false
+    if (before !== undefined) this.#connectionSlots.leave(before)
     if (owner === undefined) this.#owners.delete(connection)
     else this.#owners.set(connection, owner)
     return true
   }
 
   onClosed(connection: Connection): void {
-    this.takePlace(connection, null)
+    this.takeConnectionSlot(connection, null)
     this.unread.forget(connection)
     this.channels.forget(connection)
     this.tracking.end(connection)

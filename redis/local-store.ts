@@ -38,7 +38,7 @@ export class LocalStore implements RedisStore {
     return this.view.map.chains
   }
 
-  startTurn(): void {
+  updateTime(): void {
     inStore(() => this.#server.tellTime())
   }
 

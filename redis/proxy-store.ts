@@ -83,8 +83,8 @@ export class ProxyStore implements RedisStore {
     return this.#started.configs
   }
 
-  startTurn(): void {
-    this.#local.startTurn()
+  updateTime(): void {
+    this.#local.updateTime()
   }
 
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {

@@ -12,8 +12,8 @@ interface RequestLimits {
 }
 
 /** Limits for a client that has not logged in yet, as in Redis. */
-const STRANGERS_ARGUMENTS_MAX = 10
-const STRANGERS_BULK_BYTES_MAX = 16_384
+const UNAUTHENTICATED_ARGUMENTS_MAX = 10
+const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
 
 const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
@@ -22,7 +22,7 @@ const NOTHING = Buffer.alloc(0)
 /** Positions of so many arguments stay allocated between requests. */
 const ARGUMENTS_KEPT = 1024
 /** Memory for the position of an argument. */
-const PLACE_BYTES = 16
+const ARGUMENT_OVERHEAD_BYTES = 16
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
 export class Args {
@@ -124,7 +124,7 @@ export class RequestReader {
   /** The request that `next` has found; the next call overwrites it. */
   readonly args = new Args()
   /** Whether the client has not logged in yet. */
-  isStrangers = false
+  isUnauthenticated = false
   readonly #limits: RequestLimits
   #buffer: Buffer = NOTHING
   /** Whether this reader has allocated the buffer, so that it may write behind `#end`. */
@@ -149,7 +149,7 @@ export class RequestReader {
 
   /** Memory for bytes that are not read yet, and for the incomplete request. */
   get pendingBytes(): number {
-    return this.#end - this.#start + (this.#complete ? 0 : PLACE_BYTES * this.args.count)
+    return this.#end - this.#start + (this.#complete ? 0 : ARGUMENT_OVERHEAD_BYTES * this.args.count)
   }
 
   /** The number of bytes up to the end of the last request that was handed out. */
@@ -241,7 +241,7 @@ export class RequestReader {
     if (end < 0) return false
     const count = this.#integer(this.#at + 1, end)
     if (Number.isNaN(count) || count > ARGUMENTS_MAX) throw new RequestError('invalid multibulk length')
-    if (this.isStrangers && count > STRANGERS_ARGUMENTS_MAX)
+    if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
       throw new RequestError('unauthenticated multibulk length')
     this.#at = end + 2
     this.#missing = Math.max(0, count)
@@ -262,7 +262,7 @@ export class RequestReader {
         const length = this.#integer(this.#at + 1, end)
         if (Number.isNaN(length) || length < 0 || length > this.#limits.bulkBytesMax)
           throw new RequestError('invalid bulk length')
-        if (this.isStrangers && length > STRANGERS_BULK_BYTES_MAX)
+        if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
           throw new RequestError('unauthenticated bulk length')
         this.#at = end + 2
         this.#bulk = length

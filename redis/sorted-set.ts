@@ -23,23 +23,23 @@ const view = new DataView(new ArrayBuffer(SCORE_BYTES))
 /** Eight bytes, one for each character, that sort like the scores. 0 and -0 are the same score. */
 function scoreText(score: number): string {
   view.setFloat64(0, score + 0)
-  return placeText(view.getInt8(0) < 0 ? ~view.getBigUint64(0) : view.getBigUint64(0) | SIGN)
+  return positionText(view.getInt8(0) < 0 ? ~view.getBigUint64(0) : view.getBigUint64(0) | SIGN)
 }
 
 function scoreIn(text: string): number {
-  const place = placeIn(text)
-  view.setBigUint64(0, (place & SIGN) === 0n ? ~place : place ^ SIGN)
+  const position = positionIn(text)
+  view.setBigUint64(0, (position & SIGN) === 0n ? ~position : position ^ SIGN)
   return view.getFloat64(0)
 }
 
 /** The place of a score in the order of all numbers, as it stands at the beginning of an id. */
-function placeIn(text: string): bigint {
+function positionIn(text: string): bigint {
   for (let i = 0; i < SCORE_BYTES; i++) view.setUint8(i, text.charCodeAt(i))
   return view.getBigUint64(0)
 }
 
-function placeText(place: bigint): string {
-  view.setBigUint64(0, place)
+function positionText(position: bigint): string {
+  view.setBigUint64(0, position)
   let text = ''
   for (let i = 0; i < SCORE_BYTES; i++) text += String.fromCharCode(view.getUint8(i))
   return text
@@ -88,7 +88,7 @@ export function* inOrder(
 }
 
 export function hasScoreAbove(zset: Collection, score: number): boolean {
-  const [above] = zset.parts(ORDER, placeText(placeIn(scoreText(score)) + 1n))
+  const [above] = zset.parts(ORDER, positionText(positionIn(scoreText(score)) + 1n))
   return above !== undefined
 }
 
@@ -104,9 +104,9 @@ export function* downwards(
   highest: { readonly score: number; readonly isOpen: boolean } | null = null,
 ): Generator<Scored, void> {
   const [least] = zset.parts(ORDER, '')
-  const bound = highest === null ? END : placeIn(scoreText(highest.score)) + (highest.isOpen ? 0n : 1n)
-  for (let end = placeText(bound); least !== undefined && least.id < end; ) {
-    const page = idsBelow(zset, end, placeIn(least.id))
+  const bound = highest === null ? END : positionIn(scoreText(highest.score)) + (highest.isOpen ? 0n : 1n)
+  for (let end = positionText(bound); least !== undefined && least.id < end; ) {
+    const page = idsBelow(zset, end, positionIn(least.id))
     for (const id of page.toReversed()) yield { name: id.slice(SCORE_BYTES), score: scoreIn(id) }
     end = page[0] ?? ''
   }
@@ -114,7 +114,7 @@ export function* downwards(
 
 /** Returns the greatest ids below one, in order: a page or, if they have one score, all of that score. */
 function idsBelow(zset: Collection, end: string, least: bigint): readonly string[] {
-  let [low, high] = [least, placeIn(end) + 1n]
+  let [low, high] = [least, positionIn(end) + 1n]
   for (let from = low; high - low > 1n; from = (low + high) >> 1n) {
     const ids = idsBetween(zset, { from, end, limit: PAGE + 1 })
     if (ids.length > PAGE) low = from
@@ -129,7 +129,7 @@ function idsBetween(
   { from, end, limit }: { readonly from: bigint; readonly end: string; readonly limit: number },
 ): readonly string[] {
   const ids: string[] = []
-  for (const { id } of zset.parts(ORDER, placeText(from))) {
+  for (const { id } of zset.parts(ORDER, positionText(from))) {
     if (id >= end || ids.push(id) >= limit) break
   }
   return ids

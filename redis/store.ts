@@ -34,7 +34,7 @@ export interface RedisStore {
   readonly chains: readonly ChainConfig[]
   readonly scheduler: Scheduler
   /** Tells the replicas the time. The scheduler does that for the work that it runs. */
-  startTurn(): void
+  updateTime(): void
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void
   /** Makes a write that keeps no order with any other. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void

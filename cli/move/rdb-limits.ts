@@ -3,7 +3,7 @@ import {
   type CollectionType,
   isReserved,
   isRoot,
-  PLACE_BYTES,
+  POSITION_BYTES,
   partsOf,
   rootToBytes,
 } from '../../protocol/collections.ts'
@@ -17,8 +17,8 @@ import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
 /** Bytes between the letter of a part and the name of its member: a place, a score, or a number in a list. */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
-  hash: PLACE_BYTES,
-  set: PLACE_BYTES,
+  hash: POSITION_BYTES,
+  set: POSITION_BYTES,
   zset: 8,
   list: 7,
 }

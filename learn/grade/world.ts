@@ -158,7 +158,7 @@ export class World {
     if (lab === 3 && asked.state === 'refused')
       this.record.violate(
         'serves',
-        `all is quiet, every replica knows its place, and ${at} refuses #${request}`,
+        `all is quiet, every replica knows its position in the chain, and ${at} refuses #${request}`,
       )
     if (lab === 2 && value === null && this.arrivals.length > 0)
       this.record.violate(
@@ -250,10 +250,10 @@ export class World {
     if (state === 'refused' && this.#student.lab !== 3)
       this.record.violate('answered', `${name} refused #${id}, which is allowed only in lab 3`)
     // The answer to a put cannot contradict anything that was answered before it.
-    if (isRead || (state === 'refused' && request?.put !== null)) this.#judge()
+    if (isRead || (state === 'refused' && request?.put !== null)) this.#checkHistory()
   }
 
-  #judge(): void {
+  #checkHistory(): void {
     if (this.record.violations.has('linearizable')) return
     const verdict = check(this.clients.history(), {
       model: 'key-value',

@@ -13,7 +13,7 @@ const WHO = 'it asks who we are: give --secret-file, or --user and --password-fi
 /** More than any process of a cluster says of itself. */
 const BYTES_MAX = 4 * 1024 * 1024
 
-export interface Question {
+export interface StatusRequest {
   /** `host:port`. */
   readonly address: string
   readonly path: string
@@ -25,7 +25,7 @@ export interface Question {
 }
 
 /** Asks an http listener. It never fails and never hangs: whatever goes wrong is the answer's `error`. */
-export function ask({ address, path, timeoutMs, authorization, tls }: Question): Promise<Answer> {
+export function ask({ address, path, timeoutMs, authorization, tls }: StatusRequest): Promise<Answer> {
   return new Promise((resolve) => {
     let text = ''
     const failed = (error: string, isLate = false) => {

@@ -85,7 +85,7 @@ export interface LiveSnapshot {
   readonly servers: readonly LiveServer[]
   readonly coordinators: readonly LiveCoordinator[]
   /** Addresses that have never answered, so that nobody knows what they are. */
-  readonly strangers: readonly LiveProcess[]
+  readonly unidentified: readonly LiveProcess[]
   readonly chains: readonly LiveChain[]
   readonly rates: LiveRates | null
 }

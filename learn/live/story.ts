@@ -10,12 +10,12 @@ export function storyOf(before: LiveSnapshot | null, after: LiveSnapshot): Story
   return lines.map((line) => ({ atMs: after.atMs, ...line }))
 }
 
-function firstLook({ chains, coordinators, servers, strangers }: LiveSnapshot): Line[] {
+function firstLook({ chains, coordinators, servers, unidentified }: LiveSnapshot): Line[] {
   const leader = leaderOf(coordinators)
   return [
     ...chains.map((chain) => plain(`${chain.chain} is ${membersText(chain)}, epoch ${chain.epoch}`)),
     ...(leader === null ? [] : [plain(`${leader.name} leads the coordinators, term ${leader.term}`)]),
-    ...[...servers, ...coordinators, ...strangers]
+    ...[...servers, ...coordinators, ...unidentified]
       .filter(({ answers }) => !answers)
       .map(({ name }) => bad(`${name} does not answer`)),
   ]

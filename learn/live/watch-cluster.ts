@@ -122,8 +122,8 @@ export class ClusterWatch {
   }
 
   /** Connects anew if a chain has a member that is not asked yet. No look waits for that. */
-  #searchForMembers({ chains, servers, strangers }: LiveSnapshot): void {
-    const asked = new Set([...servers, ...strangers].map(({ name }) => name))
+  #searchForMembers({ chains, servers, unidentified }: LiveSnapshot): void {
+    const asked = new Set([...servers, ...unidentified].map(({ name }) => name))
     const names = chains.flatMap(({ members, joining }) => [...members.map(({ server }) => server), joining])
     if (names.every((name) => name === null || asked.has(name))) return
     if (this.#search !== null || this.#nextClient !== null) return
@@ -173,7 +173,7 @@ export class ClusterWatch {
       atMs: Date.now(),
       servers,
       coordinators,
-      strangers: rows
+      unidentified: rows
         .filter(({ known }) => known === null)
         .map(({ address, error }) => ({ name: this.#nameOf(address), address, answers: false, error })),
       chains: newestChains(rows),

@@ -48,10 +48,10 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
   if (unit !== 'BYTE' && unit !== 'BIT') syntaxError()
   const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
   const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
-  const place = (at: number) => Math.max(0, at < 0 ? size + at : at)
+  const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
   // Only BITCOUNT compares them before they are cut to the value.
   if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
-  return { first: place(start) * bits, last: (Math.min(place(end), size - 1) + 1) * bits - 1 }
+  return { first: position(start) * bits, last: (Math.min(position(end), size - 1) + 1) * bits - 1 }
 }
 
 /** Number of set bits for each value of a byte. */

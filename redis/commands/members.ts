@@ -106,13 +106,13 @@ export const scan =
     if (count < 1) syntaxError()
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
-    for (const { name, value, place } of collection?.members(Number(cursor)) ?? []) {
+    for (const { name, value, position } of collection?.members(Number(cursor)) ?? []) {
       // Members of one place are shown together, because the cursor cannot tell them apart.
-      if ((seen >= count || seenBytes >= SCANNED_BYTES) && place !== last) {
-        next = place
+      if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
+        next = position
         break
       }
-      last = place
+      last = position
       seen++
       seenBytes += name.length + value.length
       space.spendOnEachByte((pattern?.length ?? 0) * name.length)

@@ -46,7 +46,7 @@ export class Environment {
   readonly #replies: LuaToReply
   readonly #debugAt: number
   /** Where the error happened that has ended the script, as Redis writes it. */
-  #place = ''
+  #location = ''
 
   constructor({ memoryBytesMax, moreLibraries }: EnvironmentOptions) {
     this.lua = new Machine(memoryBytesMax)
@@ -94,7 +94,7 @@ export class Environment {
     reply: ReplyWriter,
   ): string | null {
     const { api, main } = this.lua
-    this.#place = ''
+    this.#location = ''
     this.#redis.begin(call, isAllowed)
     this.#setList(KEYS, keys)
     this.#setList(ARGV, args)
@@ -127,7 +127,7 @@ export class Environment {
   #onError(thread: number): number {
     const { lua } = this
     const { api } = lua
-    this.#place = this.#findPlace(thread)
+    this.#location = this.#findLocation(thread)
     if (api.lua_type(thread, 1) === TYPE.table) return 1
     pushField(lua, thread, 'err', `ERR ${this.#describe(thread)}`)
     return 1
@@ -142,7 +142,7 @@ export class Environment {
   }
 
   /** Finds the line with the error. For a function of C, that is the line that has called it. */
-  #findPlace(thread: number): string {
+  #findLocation(thread: number): string {
     const { api } = this.lua
     const what = this.lua.name('Sl')
     const field = (offset: number) => this.lua.integerAt(this.#debugAt + offset)
@@ -163,8 +163,8 @@ export class Environment {
       api.lua_rawget(main, -2)
       if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
     }
-    if (this.#place === '') return text
+    if (this.#location === '') return text
     const name = sha1(Buffer.from(source, 'latin1'))
-    return `${text} script: ${name}, on ${this.#place}.`
+    return `${text} script: ${name}, on ${this.#location}.`
   }
 }

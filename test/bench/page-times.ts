@@ -8,7 +8,7 @@ import { loadavg } from 'node:os'
 import { gzipSync } from 'node:zlib'
 import type { Browser, Page } from 'playwright-core'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { addressOf, slidesOf } from '../../learn/page/chapters/place.ts'
+import { addressOf, slidesOf } from '../../learn/page/chapters/position.ts'
 import { RACES } from '../../learn/page/race/races.ts'
 import { openAt, PAGE, withBrowser } from './built-page.ts'
 

@@ -111,7 +111,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
     ],
     'redis/channels.ts': [
       'together may use {NAMES_BYTES_MAX} MiB, and patterns {PATTERNS_BYTES_MAX} MiB',
-      'its name plus {PLACE_BYTES} bytes',
+      'its name plus {SUBSCRIPTION_OVERHEAD_BYTES} bytes',
     ],
     'redis/change-follower.ts': ['wait up to {BEGIN_MS} s until'],
     'redis/keyspace-events.ts': ['are disconnected after {SILENCE_MS} s'],
@@ -151,7 +151,7 @@ export const STATED_LIMITS: Readonly<Record<string, Readonly<Record<string, read
       '{UNANSWERED_MAX} answers; closed after {SILENCE_MS} s',
     ],
     'redis/request-reader.ts': [
-      'at most {STRANGERS_ARGUMENTS_MAX} arguments of {STRANGERS_BULK_BYTES_MAX} KiB',
+      'at most {UNAUTHENTICATED_ARGUMENTS_MAX} arguments of {UNAUTHENTICATED_BULK_BYTES_MAX} KiB',
     ],
     'redis/settings.ts': [
       'has {loginTimeoutMs} s for its login. {unauthenticatedMax} may be',

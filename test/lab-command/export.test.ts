@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { placeAt } from '../../learn/page/chapters/place.ts'
+import { positionAt } from '../../learn/page/chapters/position.ts'
 import { exportSite } from '../../learn/page/serve/export-site.ts'
 
 test('the exported site has a page without scripts for each chapter, and all its links lead somewhere', async () => {
@@ -20,7 +20,7 @@ test('the exported site has a page without scripts for each chapter, and all its
       /(?:href|src)="(?!https?:)([^"#]*)#?([^"]*)"/g,
     )) {
       expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-      if (address) expect(placeAt(address)).toBeTypeOf('object')
+      if (address) expect(positionAt(address)).toBeTypeOf('object')
     }
   }
   expect(read('07-old-clean-value.html')).toMatch(/n3 has committed 2.*x = 2 \(dirty\).*"looked-at"><b>n3/)

@@ -33,7 +33,7 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
     atMs,
     servers: servers.flatMap((each) => (each?.type === 'server' ? [{ ...each.server, rates: null }] : [])),
     coordinators: coordinator?.type === 'coordinator' ? [coordinator.coordinator] : [],
-    strangers: [],
+    unidentified: [],
     chains: servers.flatMap((each) => (each?.type === 'server' ? each.chains : [])).slice(0, 1),
     rates: null,
   }

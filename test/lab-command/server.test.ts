@@ -175,8 +175,8 @@ describe('a cluster', () => {
       watch: { addresses: [odd.address, wild.address, gone.address], names: new Map([[gone.address, 'n3']]) },
     })
     const { snapshot } = await until(opened, () => true)
-    expect(snapshot.strangers.map(({ answers }) => answers)).toEqual([false, false])
-    expect(snapshot.strangers[1]?.name).toBe('n3')
+    expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false])
+    expect(snapshot.unidentified[1]?.name).toBe('n3')
     expect(snapshot.servers[0]).toMatchObject({ name: 'n9', replicas: [{ epoch: 0 }, {}, { chain: '?' }] })
   })
 })

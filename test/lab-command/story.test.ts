@@ -9,7 +9,7 @@ const NOTHING: LiveSnapshot = {
   atMs: 1,
   servers: [],
   coordinators: [],
-  strangers: [],
+  unidentified: [],
   chains: [],
   rates: null,
 }

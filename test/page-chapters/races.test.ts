@@ -116,7 +116,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
   },
   'head-dies': {
-    'crash after one second': { [ALL]: { conditions: { crash: { place: 'first', atMs: 1000 } } } },
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
     'No protocol can write. The chains still answer reads': {
       [CHAINS]: { writes: 'none', reads: 'all' },
       [STARS]: { writes: 'none', reads: 'none', read: { p99: within(1000, 1400) } },
@@ -128,7 +128,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
   },
   'tail-dies': {
-    'crash after one second': { [ALL]: { conditions: { crash: { place: 'last', atMs: 1000 } } } },
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
     'Only Raft still writes': {
       raft: { writes: 'all', reads: 'all' },
       backup: { writes: 'none', reads: 'all' },
@@ -185,7 +185,7 @@ test('a slow leader makes Raft slow, too', async () => {
 test('a crash leaves the race before it as it was', async () => {
   const before = async (crash: Conditions['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
-  expect(await before({ place: 'first', atMs: 1050 })).toEqual(await before(null))
+  expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
 })
 
 test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {

@@ -7,7 +7,7 @@ import {
   lateSnapshot,
   whyNotTheLongest,
 } from '../../learn/page/raft-board/scenes.ts'
-import { type StageFrame, turnsOf } from '../../learn/page/stage/frame.ts'
+import { roundsOf, type StageFrame } from '../../learn/page/stage/frame.ts'
 import { lockWithHerd, lockWithoutHerd } from '../../learn/page/znode-stage/locks.ts'
 import { readyComesBack, readyWithoutWatch, readyWithWatch } from '../../learn/page/znode-stage/ready-file.ts'
 import { staleReads } from '../../learn/page/znode-stage/stale-reads.ts'
@@ -66,7 +66,7 @@ test('a reply leaves after its request has arrived', () => {
     { from: 'b', to: 'a' },
     { from: 'a', to: 'ann' },
   ]
-  expect(turnsOf(arrows)).toEqual([0, 0, 1, 2, 3])
+  expect(roundsOf(arrows)).toEqual([0, 0, 1, 2, 3])
 })
 
 describe('Raft on the board', () => {

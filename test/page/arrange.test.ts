@@ -16,13 +16,13 @@ const dot = (x: number, y: number, more: Partial<Dot> = {}): Dot => ({
 
 describe('messages that are close to each other', () => {
   test('of one way: one stands for the others, unless somebody looks at them', () => {
-    const places = arrange([dot(50, 50), dot(52, 50), dot(54, 50, { chosen: true }), dot(55, 50)], [], 500)
-    expect(places.map(({ behind }) => behind)).toEqual([2, null, 0, null])
+    const positions = arrange([dot(50, 50), dot(52, 50), dot(54, 50, { chosen: true }), dot(55, 50)], [], 500)
+    expect(positions.map(({ behind }) => behind)).toEqual([2, null, 0, null])
   })
 
   test('of two ways: both are shown', () => {
-    const places = arrange([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
-    expect(places.map(({ behind }) => behind)).toEqual([0, 0])
+    const positions = arrange([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
+    expect(positions.map(({ behind }) => behind)).toEqual([0, 0])
   })
 })
 

@@ -1,7 +1,7 @@
 /** Every stop of the guide fits on the screen of a hall, and on a phone. */
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { addressOf, slidesOf } from '../../learn/page/chapters/place.ts'
+import { addressOf, slidesOf } from '../../learn/page/chapters/position.ts'
 import { flawsAt, SCREENS } from './flaws.ts'
 import { pagesFromDisk } from './open-page.ts'
 

@@ -173,7 +173,7 @@ describe('the words of Redis 7 for who may not', () => {
     admin.close()
   })
 
-  test('strangers send little', async () => {
+  test('an unauthenticated client may send only small requests', async () => {
     const wire = await open()
     wire.send(Buffer.from('*11\r\n'))
     expect(await wire.reply()).toBe('-ERR Protocol error: unauthenticated multibulk length\r\n')

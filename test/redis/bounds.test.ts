@@ -80,7 +80,7 @@ describe('connections that never log in', () => {
   }
 
   test('lose their places in time; who has logged in, or need not, may be silent', async () => {
-    const bounds = { strangers: { countMax: 10, timeoutMs: 200 } }
+    const bounds = { unauthenticated: { countMax: 10, timeoutMs: 200 } }
     const open = dial(await start({ bounds }))
     const asking = await start({ bounds, access })
     const known = dial(asking)
@@ -95,7 +95,7 @@ describe('connections that never log in', () => {
   })
 
   test('cannot keep out a client that can log in, however many they are', async () => {
-    const solo = await start({ bounds: { strangers: { countMax: 3, timeoutMs: 600_000 } }, access })
+    const solo = await start({ bounds: { unauthenticated: { countMax: 3, timeoutMs: 600_000 } }, access })
     const known = dial(solo)
     await login(known)
     const silent = Array.from({ length: 8 }, () => dial(solo))

@@ -24,7 +24,7 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
     openLane: () => ({ mayFollow: () => false, write: nothing }),
     id: asServerId('n1'),
     view,
-    startTurn: nothing,
+    updateTime: nothing,
     read: nothing,
     write: nothing,
     changes: nothing,

@@ -55,7 +55,7 @@ interface SoloOptions {
     | 'unreadBytesMax'
     | 'heldRepliesBytesMax'
     | 'trackedBytesMax'
-    | 'strangers'
+    | 'unauthenticated'
   >
   /**
    * Options for native clients and servers of this cluster's name, which then reach the server over tcp, too.

@@ -14,13 +14,13 @@ export class Arrows {
   #arrows: ArrowView[] = []
   #forgotten = 0
   /** Places of messages on their way, counted with the forgotten ones. */
-  readonly #places = new Map<number, number>()
+  readonly #indexById = new Map<number, number>()
 
   sent({ id, from, to }: ParcelView, words: MessageWords, sentMs: number): void {
     if (words.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
     const { plane, kind, label, routine } = words
-    this.#places.set(id, this.#forgotten + this.#arrows.length)
+    this.#indexById.set(id, this.#forgotten + this.#arrows.length)
     this.#arrows.push({ id, from, to, plane, kind, label, sentMs, receivedMs: null, lost: false, routine })
   }
 
@@ -33,11 +33,11 @@ export class Arrows {
   }
 
   #change(id: number, what: Partial<ArrowView>): void {
-    const place = this.#places.get(id)
-    if (place === undefined) return
-    this.#places.delete(id)
-    const arrow = this.#arrows[place - this.#forgotten]
-    if (arrow !== undefined) this.#arrows[place - this.#forgotten] = { ...arrow, ...what }
+    const index = this.#indexById.get(id)
+    if (index === undefined) return
+    this.#indexById.delete(id)
+    const arrow = this.#arrows[index - this.#forgotten]
+    if (arrow !== undefined) this.#arrows[index - this.#forgotten] = { ...arrow, ...what }
   }
 
   #forget(): void {

@@ -30,12 +30,12 @@ export class Checker {
   verdict(violations: readonly ViolationView[], startUs: number): BoardVerdict {
     if (this.#checked !== this.#events.length) {
       this.#checked = this.#events.length
-      this.#verdict = { ...this.#judge(operationsOf(this.#events), startUs), violations }
+      this.#verdict = { ...this.#check(operationsOf(this.#events), startUs), violations }
     } else if (this.#verdict.violations !== violations) this.#verdict = { ...this.#verdict, violations }
     return this.#verdict
   }
 
-  #judge(operations: readonly Operation[], startUs: number): Omit<BoardVerdict, 'violations'> {
+  #check(operations: readonly Operation[], startUs: number): Omit<BoardVerdict, 'violations'> {
     const parts = keyValueModel.partition(operations).map((part) => this.#partOf(part.name, part.operations))
     const wrong = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     const unknown = parts.find(({ conclusion }) => conclusion === 'unknown')
@@ -56,7 +56,7 @@ export class Checker {
     const limits = { configurationsMax: CONFIGURATIONS_MAX }
     const { parts } = check(operations, { model: 'key-value', limits })
     const part = parts.find(({ conclusion }) => conclusion !== 'linearizable') ?? parts[0]
-    if (part === undefined) throw new Error(`key ${name}: nothing to judge`)
+    if (part === undefined) throw new Error(`key ${name}: nothing to check`)
     this.#parts.set(name, { mark, part })
     return part
   }

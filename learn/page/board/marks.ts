@@ -17,7 +17,7 @@ export interface Changed {
 export class MarkWatch {
   readonly #cluster: SimCluster
   readonly #tell: Tell
-  readonly #lives = new Map<string, boolean>()
+  readonly #wasAlive = new Map<string, boolean>()
   readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
   /** A sum, for each process, of the numbers that a timer or a disk can change. */
@@ -65,9 +65,9 @@ export class MarkWatch {
 
   #alive(name: string): void {
     const alive = this.#cluster.process(name)?.alive === true
-    const before = this.#lives.get(name)
+    const before = this.#wasAlive.get(name)
     if (before === alive) return
-    this.#lives.set(name, alive)
+    this.#wasAlive.set(name, alive)
     if (before !== undefined)
       this.#tell(alive ? 'restart' : 'crash', alive ? `${name} starts` : `${name} is down`)
   }

@@ -62,7 +62,7 @@ export class Run {
   violations: readonly ViolationView[] = []
   readonly visitors = new Map<string, VisitorClient>()
   readonly session: VisitorSession
-  readonly judge: Checker
+  readonly checker: Checker
   /** Descriptions of messages on their way. */
   readonly words = new Map<number, MessageWords>()
   /** The visitor's time begins here, when the cluster is formed. */
@@ -86,7 +86,7 @@ export class Run {
     this.options = options
     this.#breathe = breathe
     this.cluster = makeWorld(options, (failure) => this.#onFailure(failure))
-    this.judge = new Checker(this.cluster.history.events)
+    this.checker = new Checker(this.cluster.history.events)
     this.#watch = new MarkWatch(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
       sent: (parcel) => this.#sent(parcel),
@@ -135,7 +135,7 @@ export class Run {
   }
 
   get verdict(): BoardVerdict {
-    return this.judge.verdict(this.violations, this.startUs)
+    return this.checker.verdict(this.violations, this.startUs)
   }
 
   // Time goes forward.

@@ -40,7 +40,7 @@ export class VisitorClient {
   readonly #onAnswer: (told: boolean) => void
   readonly #nowMs: () => number
   readonly #weakNumber: () => number
-  #places = new Map<number, number>()
+  #indexById = new Map<number, number>()
   #lines = new Map<string, Link>()
   /** Reads at a chosen server, by call. */
   #waiting = new Map<number, { readonly server: string; done(message: ServerMessage | null): void }>()
@@ -81,7 +81,7 @@ export class VisitorClient {
     const asked = askedOf(operation)
     const strong = operation.type !== 'get' || (operation.consistency ?? 'strong') === 'strong'
     const id = strong ? this.#history.invoke(process.name, asked.input) : this.#weakNumber()
-    this.#places.set(id, this.operations.length)
+    this.#indexById.set(id, this.operations.length)
     this.operations.push({
       id,
       text: operationText(operation),
@@ -143,12 +143,12 @@ export class VisitorClient {
     how: 'ok' | 'fail' | 'info',
     output: KvOutput = {},
   ): void {
-    const place = this.#places.get(id)
-    const operation = place === undefined ? undefined : this.operations[place]
-    if (operation === undefined || place === undefined || !this.#open.delete(id)) return
+    const index = this.#indexById.get(id)
+    const operation = index === undefined ? undefined : this.operations[index]
+    if (operation === undefined || index === undefined || !this.#open.delete(id)) return
     const { process } = this.client
     const returnedMs = this.#nowMs()
-    this.operations[place] = { ...operation, state, returnedMs, answer: shortened(answer, 120) }
+    this.operations[index] = { ...operation, state, returnedMs, answer: shortened(answer, 120) }
     process.note(state, () => `${id} ${answer}`)
     if (id > 0) {
       if (how === 'ok') this.#history.ok(id, output)

@@ -28,7 +28,7 @@ export class VisitorSession {
   do(operation: ZnodeOperation, text: string): void {
     const { process, nowMs } = this.#options
     const asked = { text, calledMs: nowMs(), returnedMs: null, answer: null }
-    const place = this.answers.push(asked) - 1
+    const index = this.answers.push(asked) - 1
     const session = this.#begun()
     process.kernel.scheduler.promised()
     void this.#ask(session, operation)
@@ -37,7 +37,7 @@ export class VisitorSession {
         throw error
       })
       .then((said) => {
-        this.answers[place] = { ...asked, returnedMs: nowMs(), answer: shortened(said, 120) }
+        this.answers[index] = { ...asked, returnedMs: nowMs(), answer: shortened(said, 120) }
         process.note('visitor', () => `${text}: ${said}`)
       })
   }

@@ -8,7 +8,7 @@ export const CLEAN_AND_DIRTY: Chapter = {
   number: 6,
   title: 'CRAQ: clean, dirty, and the version query',
   summary:
-    'Each server knows whether it may answer a read by itself. If it may not, it asks the tail one short question.',
+    'Each server knows whether it may answer a read by itself. If it may not, it sends the tail one short query.',
   question: {
     text: 'In CRAQ, every server answers reads, and asks another server only if it must. A write of x has passed the middle server and is not acknowledged yet. There is no write of y. Two reads reach the middle server, one of x and one of y. Which of them causes messages between servers?',
     choices: ['both', 'only the read of x', 'only the read of y', 'neither'],
@@ -64,7 +64,7 @@ export const CLEAN_AND_DIRTY: Chapter = {
         'The dirty version of x at the middle server while the write is on its way.',
         'The version query to the tail, and its reply.',
       ],
-      outcome: 'The read of y is answered at once. The read of x waits for one question to the tail.',
+      outcome: 'The read of y is answered at once. The read of x waits for one version query to the tail.',
       actions: [
         put(0, 'client-1', 'x', '1'),
         put(0, 'client-2', 'y', '1'),

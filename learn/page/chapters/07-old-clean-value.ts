@@ -42,7 +42,7 @@ export const OLD_CLEAN_VALUE: Chapter = {
   summary:
     'The clean version of a dirty key may be out of date, because the tail may have committed a newer one.',
   question: {
-    text: 'The tail has committed x = 2, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any question to the tail. A client reads x at the tail, and after that at the head, where 1 is clean and 2 is dirty. What does it get?',
+    text: 'The tail has committed x = 2, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any version query to the tail. A client reads x at the tail, and after that at the head, where 1 is clean and 2 is dirty. What does it get?',
     choices: ['2, and then 2', '2, and then 1', '1, and then 1', '1, and then 2'],
     answer: 1,
     because:
@@ -107,7 +107,7 @@ export const OLD_CLEAN_VALUE: Chapter = {
           travels('n3>n1', 'version-reply 2'),
         ),
         stop(
-          'The head answers 2. The two reads agree, at the price of one question to the tail.',
+          'The head answers 2. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
           returned('get x at n1', '2'),
           isLinearizable,

@@ -122,7 +122,7 @@ export const LEASES: Chapter = {
         ),
         WRITTEN,
         stop(
-          'Client 2 reads x at n2. Without a lease, n2 must ask the chain first. Its question, the barrier, cannot get through.',
+          'Client 2 reads x at n2. Without a lease, n2 must ask the chain first. Its request, the barrier, cannot get through.',
           'n2 client-2',
           is('n2', { waitingReads: 1 }),
           travels('n2>n1', 'barrier'),

@@ -56,10 +56,10 @@ export function checkBars(bars: readonly Bar[]): BarVerdict {
   }
   const order = part?.longestPrefix ?? []
   const ordered = order.flatMap((index) => bars[index] ?? [])
-  const points = order.map((index, place) => {
-    const earliest = Math.max(...ordered.slice(0, place + 1).map(({ from }) => from))
-    const latest = Math.min(...ordered.slice(place).map(({ to }) => to))
-    return { index, at: earliest + ((latest - earliest) * (place + 1)) / (order.length + 1) }
+  const points = order.map((index, position) => {
+    const earliest = Math.max(...ordered.slice(0, position + 1).map(({ from }) => from))
+    const latest = Math.min(...ordered.slice(position).map(({ to }) => to))
+    return { index, at: earliest + ((latest - earliest) * (position + 1)) / (order.length + 1) }
   })
   const why = `a single copy gives these answers in the order ${ordered.map(nameOf).join(', ')}`
   return { isLinearizable: true, why, culprits: [], points }

@@ -1,5 +1,5 @@
 /** A visitor's changes to a race, as a part of the address: `replicas=5&crash=first@1200`. */
-import { type Conditions, PLACES, PROTOCOLS, type ProtocolName, RACE_MS } from './conditions.ts'
+import { type Conditions, POSITIONS, PROTOCOLS, type ProtocolName, RACE_MS } from './conditions.ts'
 
 export const SLIDERS = [
   { name: 'replicas', label: 'Replicas', unit: '', min: 3, max: 7, step: 1 },
@@ -15,7 +15,7 @@ export const LANES_MAX = 4
 
 const fieldsOf = ({ crash, ...others }: Conditions): string[] => [
   ...Object.entries(others).map(([name, value]) => `${name}=${value}`),
-  `crash=${crash === null ? 'none' : `${crash.place}@${crash.atMs}`}`,
+  `crash=${crash === null ? 'none' : `${crash.position}@${crash.atMs}`}`,
 ]
 
 export function changesOf({ from, to }: { from: Conditions; to: Conditions }): string {
@@ -33,13 +33,13 @@ export function withChanges(conditions: Conditions, changes: string): Conditions
 function changeOf(field: string): Partial<Conditions> {
   const [name = '', value = ''] = field.split('=')
   const [where, when] = value.split('@')
-  const place = PLACES.find((each) => each === where)
+  const position = POSITIONS.find((each) => each === where)
   const range = name === 'seed' ? { min: 0, max: 2 ** 32 - 1 } : SLIDERS.find((each) => each.name === name)
   if (range !== undefined) return isWithin(value, range) ? { [name]: Number(value) } : {}
-  if (name === 'slow' && place !== undefined) return { slow: place }
+  if (name === 'slow' && position !== undefined) return { slow: position }
   if (name === 'crash' && value === 'none') return { crash: null }
-  if (name === 'crash' && place !== undefined && isWithin(when ?? '', { min: 0, max: RACE_MS }))
-    return { crash: { place, atMs: Number(when) } }
+  if (name === 'crash' && position !== undefined && isWithin(when ?? '', { min: 0, max: RACE_MS }))
+    return { crash: { position, atMs: Number(when) } }
   const protocols = PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(0, LANES_MAX)
   return name === 'protocols' && protocols.length >= LANES_MIN ? { protocols } : {}
 }

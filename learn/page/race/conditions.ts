@@ -21,8 +21,8 @@ export const PROTOCOLS = {
 export type ProtocolName = keyof typeof PROTOCOLS
 
 /** Names the same replica in every protocol. The first one is the head, leader or primary at the start. */
-export const PLACES = ['first', 'second', 'last'] as const
-export type ReplicaPlace = (typeof PLACES)[number]
+export const POSITIONS = ['first', 'second', 'last'] as const
+export type ReplicaPosition = (typeof POSITIONS)[number]
 
 export interface Conditions {
   readonly seed: number
@@ -33,10 +33,10 @@ export interface Conditions {
   readonly readPercent: number
   /** The processor and the disk of the replica `slow` take this many times as long. */
   readonly slowness: number
-  readonly slow: ReplicaPlace
+  readonly slow: ReplicaPosition
   /** Additional time of a message between the two sites. 0: there is one site. */
   readonly distanceMs: number
-  readonly crash: { readonly place: ReplicaPlace; readonly atMs: number } | null
+  readonly crash: { readonly position: ReplicaPosition; readonly atMs: number } | null
 }
 
 export const HEALTHY: Conditions = {
@@ -69,8 +69,8 @@ const RECOVERY_MS = 4000
 export const lengthMsOf = ({ crash }: Conditions): number =>
   Math.max(RACE_MS, (crash?.atMs ?? 0) + RECOVERY_MS)
 
-export const indexOfPlace = (place: ReplicaPlace, { replicas }: Conditions): number =>
-  ({ first: 0, second: 1, last: replicas - 1 })[place]
+export const indexOfPosition = (position: ReplicaPosition, { replicas }: Conditions): number =>
+  ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
  * Counts the replicas at site A, which are the first ones. This is the best placement for every protocol:

@@ -14,7 +14,7 @@ import { type SimDataServer, STORE_LISTENER } from '../../../sim/server/sim-data
 import { askedOf } from '../board/visitor-client.ts'
 import {
   type Conditions,
-  indexOfPlace,
+  indexOfPosition,
   KEYS,
   lengthMsOf,
   MACHINES,
@@ -155,7 +155,9 @@ export class Lane implements ShownLane {
     for (const [index, { disk }] of this.#replicas.entries()) disk.slowness = this.#slownessOf(index)
     for (const request of record.requests) scheduler.after(request.atMs * 1000, () => this.#ask(request))
     if (crash !== null)
-      scheduler.after(crash.atMs * 1000, () => this.#replicas[indexOfPlace(crash.place, conditions)]?.crash())
+      scheduler.after(crash.atMs * 1000, () =>
+        this.#replicas[indexOfPosition(crash.position, conditions)]?.crash(),
+      )
     network.watcher = {
       sent: (parcel) => this.#onParcel(parcel, 'from'),
       handles: (parcel) => {
@@ -167,7 +169,7 @@ export class Lane implements ShownLane {
   }
 
   #slownessOf(replica: number): number {
-    return replica === indexOfPlace(this.conditions.slow, this.conditions) ? this.conditions.slowness : 1
+    return replica === indexOfPosition(this.conditions.slow, this.conditions) ? this.conditions.slowness : 1
   }
 
   /** Charges one end of a link for a parcel, and records the parcel when it leaves. */

@@ -109,27 +109,31 @@ export const RACES: readonly RaceScenario[] = [
       'craq',
     ),
   ]),
-  race({ id: 'head-dies', title: 'The head or leader dies' }, { crash: { place: 'first', atMs: CRASH_MS } }, [
-    stop(
-      LOAD_FROM_MS,
-      'The head, the leader and the primary will crash after one second. Who still answers then?',
-    ),
-    stop(
-      OUTAGE_MS,
-      'No protocol can write. The chains still answer reads, because their tail is alive.',
-      'chain',
-      'craq',
-    ),
-    stop(
-      RACE_MS,
-      'All protocols write again after about two seconds, which their timeouts decide. Only the readers of the chains did not have to wait.',
-      'chain',
-      'craq',
-    ),
-  ]),
+  race(
+    { id: 'head-dies', title: 'The head or leader dies' },
+    { crash: { position: 'first', atMs: CRASH_MS } },
+    [
+      stop(
+        LOAD_FROM_MS,
+        'The head, the leader and the primary will crash after one second. Who still answers then?',
+      ),
+      stop(
+        OUTAGE_MS,
+        'No protocol can write. The chains still answer reads, because their tail is alive.',
+        'chain',
+        'craq',
+      ),
+      stop(
+        RACE_MS,
+        'All protocols write again after about two seconds, which their timeouts decide. Only the readers of the chains did not have to wait.',
+        'chain',
+        'craq',
+      ),
+    ],
+  ),
   race(
     { id: 'tail-dies', title: 'The tail or a follower dies' },
-    { crash: { place: 'last', atMs: CRASH_MS } },
+    { crash: { position: 'last', atMs: CRASH_MS } },
     [
       stop(
         LOAD_FROM_MS,

@@ -6,7 +6,7 @@ import { recordRun } from '../board/told-run.ts'
 import type { BoardView } from '../board/view.ts'
 import type { Chapter, Scenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
-import { addressOf } from '../chapters/place.ts'
+import { addressOf } from '../chapters/position.ts'
 import type { StageFrame } from '../stage/frame.ts'
 import { builtPage } from './page-files.ts'
 
@@ -37,12 +37,12 @@ function pageOf(
   { title, body }: { readonly title: string; readonly body: string },
   chapter?: Chapter,
 ): string {
-  const turn = (by: number, text: string) => {
+  const linkTo = (by: number, text: string) => {
     const to = chapter && CHAPTERS.find(({ number }) => number === chapter.number + by)
     return to === undefined ? '' : `<a href="${to.id}.html">${text}</a>`
   }
-  const nav = `<nav>${turn(-1, '‹ Previous')} <a href="index.html">All chapters</a>
-<a href="../index.html#${chapter?.number ?? ''}">Run it in your browser</a> ${turn(1, 'Next ›')}</nav>`
+  const nav = `<nav>${linkTo(-1, '‹ Previous')} <a href="index.html">All chapters</a>
+<a href="../index.html#${chapter?.number ?? ''}">Run it in your browser</a> ${linkTo(1, 'Next ›')}</nav>`
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

@@ -73,11 +73,11 @@ export interface StageOperation {
  *
  * @returns the turn of each message, counted from 0.
  */
-export function turnsOf(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
+export function roundsOf(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
   const free = new Map<string, number>()
   return arrows.map(({ from, to }) => {
-    const turn = free.get(from) ?? 0
-    free.set(to, Math.max(free.get(to) ?? 0, turn + 1))
-    return turn
+    const round = free.get(from) ?? 0
+    free.set(to, Math.max(free.get(to) ?? 0, round + 1))
+    return round
   })
 }

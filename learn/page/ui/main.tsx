@@ -12,7 +12,7 @@ import './style/guide.css'
 import './style/told.css'
 
 const root = document.getElementById('app')
-if (root === null) throw new Error('the page has no place for the app')
+if (root === null) throw new Error('the page has no root element for the app')
 const page = new Page()
 page.set({ embed: new URLSearchParams(location.search).has('embed') })
 followTheme(page)

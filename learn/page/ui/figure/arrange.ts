@@ -65,7 +65,7 @@ export function arrange(
     if (others === undefined) return { behind: null, label: null }
     const size = dot.label(others > 0)
     const label =
-      size === null ? null : labelPlace(dot, size, { taken, own: own.get(i) ?? null, width, reach })
+      size === null ? null : labelPosition(dot, size, { taken, own: own.get(i) ?? null, width, reach })
     return { behind: others, label }
   })
 }
@@ -96,7 +96,7 @@ interface Room {
 }
 
 /** The first place that is free; it is taken then. */
-function labelPlace(dot: Dot, size: Size, { taken, own, width, reach }: Room): Point | null {
+function labelPosition(dot: Dot, size: Size, { taken, own, width, reach }: Room): Point | null {
   for (const side of dot.sides) {
     const from = offset(dot, size, side, reach)
     const rect = around({ x: dot.x + from.x, y: dot.y + from.y }, size.width, size.height)

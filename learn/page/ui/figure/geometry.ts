@@ -7,7 +7,7 @@ export interface Box {
   readonly width: number
   readonly height: number
   readonly row: number
-  readonly place: number
+  readonly position: number
 }
 
 export interface Layout {
@@ -118,9 +118,9 @@ export function layOut({
       const x = clients.length === 0 ? (width - boxWidth) / 2 : left * width
       // The answers of a client need more lines in its narrow card.
       const height = (shape.height * row + taller(row, boxWidth)) * scale
-      for (const [place, name] of names.entries()) {
-        const top = y + place * (height + UPRIGHT_GAP * scale)
-        boxes.set(name, { x, y: top, width: boxWidth, height, row, place })
+      for (const [position, name] of names.entries()) {
+        const top = y + position * (height + UPRIGHT_GAP * scale)
+        boxes.set(name, { x, y: top, width: boxWidth, height, row, position })
         bottom = Math.max(bottom, top + height)
       }
       continue
@@ -131,9 +131,9 @@ export function layOut({
     const gap = upright ? CLIENT_GAP_MIN : Math.max(row === 2 ? CLIENT_GAP_MIN : GAP_MIN, pitch * shape.gap)
     const boxWidth = Math.max(0, Math.min(shape.widest * scale, pitch - gap))
     const height = (shape.height + taller(row, boxWidth)) * scale
-    for (const [place, name] of names.entries()) {
-      const x = pitch * (place + 0.5) - boxWidth / 2
-      boxes.set(name, { x, y, width: boxWidth, height, row, place })
+    for (const [position, name] of names.entries()) {
+      const x = pitch * (position + 0.5) - boxWidth / 2
+      boxes.set(name, { x, y, width: boxWidth, height, row, position })
     }
     bottom = y + height
     y = bottom + (upright ? UPRIGHT_GAP : shape.below) * scale
@@ -144,7 +144,11 @@ export function layOut({
 export const areNeighbours = (layout: Layout, from: string, to: string): boolean => {
   const [a, b] = [layout.boxes.get(from), layout.boxes.get(to)]
   return (
-    a !== undefined && b !== undefined && a.row === b.row && a.y === b.y && Math.abs(a.place - b.place) === 1
+    a !== undefined &&
+    b !== undefined &&
+    a.row === b.row &&
+    a.y === b.y &&
+    Math.abs(a.position - b.position) === 1
   )
 }
 
@@ -167,7 +171,7 @@ export function curveOf(layout: Layout, from: string, to: string): Curve {
   }
   const up = a.row === 1
   const edge = up ? a.y : a.y + a.height
-  const lift = (up ? -1 : 1) * (34 + 9 * Math.abs(a.place - b.place)) * (right ? 1 : 0.8)
+  const lift = (up ? -1 : 1) * (34 + 9 * Math.abs(a.position - b.position)) * (right ? 1 : 0.8)
   const start = { x: a.x + a.width * (right ? 0.7 : 0.3), y: edge }
   const end = { x: b.x + b.width * (right ? 0.3 : 0.7), y: edge }
   const centre = middle(start, end)
@@ -176,8 +180,8 @@ export function curveOf(layout: Layout, from: string, to: string): Curve {
 
 /** Neighbours in a column have a lane for each direction. All others use the gap between the columns. */
 function inColumns(a: Box, b: Box): Curve {
-  const down = a.place < b.place
-  if (a.row === b.row && Math.abs(a.place - b.place) === 1) {
+  const down = a.position < b.position
+  if (a.row === b.row && Math.abs(a.position - b.position) === 1) {
     const x = a.x + a.width * (down ? 0.2 : 0.8)
     const from = { x, y: down ? a.y + a.height : a.y }
     const to = { x, y: down ? b.y : b.y + b.height }
@@ -204,7 +208,14 @@ function betweenRows(a: Box, b: Box): Curve {
 const middle = (a: Point, b: Point): Point => ({ x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 })
 
 /** The place of somebody who is not drawn, such as the visitor's own session. */
-const outside = ({ width }: Layout): Box => ({ x: width - 8, y: 150, width: 4, height: 4, row: -1, place: 0 })
+const outside = ({ width }: Layout): Box => ({
+  x: width - 8,
+  y: 150,
+  width: 4,
+  height: 4,
+  row: -1,
+  position: 0,
+})
 
 export function pointOn({ from, bend, to }: Curve, t: number): Point {
   const s = 1 - t

@@ -225,9 +225,9 @@ function useMovingDots(
         const isChosen = message === chosen?.message
         return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
       })
-      for (const [i, place] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
+      for (const [i, position] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
         const dot = dots[i]
-        if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, place, layout)
+        if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, position, layout)
       }
     },
     [drawn, obstacles, still, chosen?.message],

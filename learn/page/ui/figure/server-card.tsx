@@ -117,7 +117,7 @@ function Slot(props: {
 }) {
   const { entry, marks } = props
   return (
-    <span class="slot-place">
+    <span class="slot-position">
       <span
         class={`slot ${entry.state}`}
         title={`${entry.seq}: ${entry.text} (${entry.state}, epoch ${entry.epoch})`}

@@ -4,20 +4,20 @@ import { openChapter } from './open-scenario.ts'
 
 /** Leads to the chapter before, or to the next one. The welcome is before the first chapter. */
 export function changeChapter(page: Page, by: -1 | 1): void {
-  const to = placeOf(page.state.chapter) + by
+  const to = indexOf(page.state.chapter) + by
   if (to < CHAPTERS.length) void openChapter(page, CHAPTERS[to]?.id ?? null)
 }
 
-const placeOf = (id: string | null): number => CHAPTERS.findIndex((chapter) => chapter.id === id)
+const indexOf = (id: string | null): number => CHAPTERS.findIndex((chapter) => chapter.id === id)
 
 export function ChapterNavigation({ by }: { readonly by: -1 | 1 }) {
   const page = usePage()
-  const place = placeOf(page.state.chapter)
+  const index = indexOf(page.state.chapter)
   return (
     <button
       type="button"
       aria-label={by < 0 ? 'previous chapter' : 'next chapter'}
-      disabled={by < 0 ? place < 0 : place === CHAPTERS.length - 1}
+      disabled={by < 0 ? index < 0 : index === CHAPTERS.length - 1}
       onClick={() => changeChapter(page, by)}
     >
       {by < 0 ? '‹' : '›'}

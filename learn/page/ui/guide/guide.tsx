@@ -1,11 +1,11 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { type Slide, slidesOf, titleOf } from '../../chapters/place.ts'
+import { type Slide, slidesOf, titleOf } from '../../chapters/position.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, usePage } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
-import { chapterOf, openChapter, openPlace } from './open-scenario.ts'
+import { chapterOf, openChapter, openPosition } from './open-scenario.ts'
 import { Welcome } from './welcome.tsx'
 
 const FOLDER = '../../../../docs/guide/'
@@ -23,7 +23,7 @@ function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly sli
   const running = slide === (quiz ?? scenario)
   const isEarly = slide === 'answer' && !revealed.has(chapter.id)
   const open = () => {
-    void openPlace(page, { chapter, slide, stop: 0 })
+    void openPosition(page, { chapter, slide, stop: 0 })
     scrollTo(0, 0)
   }
   return (

@@ -173,12 +173,15 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
 
 /** Draws the checker's order as a line through the bars, which never goes back in time. */
 function Order({ points, rows }: Pick<BarVerdict, 'points'> & { readonly rows: number }) {
-  const places = points.map(({ index, at }) => ({ x: percent(at), y: `${(100 * (index + 0.82)) / rows}%` }))
+  const positions = points.map(({ index, at }) => ({
+    x: percent(at),
+    y: `${(100 * (index + 0.82)) / rows}%`,
+  }))
   return (
     <svg class="bars-order" aria-hidden="true">
-      {places.map(({ x, y }, i) => (
+      {positions.map(({ x, y }, i) => (
         <g key={y}>
-          <line x1={x} y1={y} x2={places[i + 1]?.x ?? x} y2={places[i + 1]?.y ?? y} />
+          <line x1={x} y1={y} x2={positions[i + 1]?.x ?? x} y2={positions[i + 1]?.y ?? y} />
           <circle cx={x} cy={y} r="0.33em" />
         </g>
       ))}

@@ -1,27 +1,35 @@
-import { slidesOf, titleOf } from '../../chapters/place.ts'
+import { slidesOf, titleOf } from '../../chapters/position.ts'
 import { setLecture } from '../panels/top-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
-import { openPlace, placeOf } from './open-scenario.ts'
+import { openPosition, positionOf } from './open-scenario.ts'
 
 /** The one line above a lecture's picture: the chapter, its slides, and the way out. */
 export function LectureStrip() {
   const page = usePage()
-  const place = placeOf(page)
-  const slides = place === null ? [] : slidesOf(place.chapter)
+  const position = positionOf(page)
+  const slides = position === null ? [] : slidesOf(position.chapter)
   return (
     <section class="lecture-strip" aria-label="lecture">
       <ChapterNavigation by={-1} />
       <ChapterNavigation by={1} />
-      <h2>{place === null ? 'A chain, while it runs' : `${place.chapter.number}. ${place.chapter.title}`}</h2>
-      {place !== null && (
+      <h2>
+        {position === null
+          ? 'A chain, while it runs'
+          : `${position.chapter.number}. ${position.chapter.title}`}
+      </h2>
+      {position !== null && (
         <Select
           name="slide"
-          value={String(slides.indexOf(place.slide))}
+          value={String(slides.indexOf(position.slide))}
           options={slides.map((slide, i) => [String(i), titleOf(slide)] as const)}
           onChange={(i) =>
-            void openPlace(page, { chapter: place.chapter, slide: slides[Number(i)] ?? 'question', stop: 0 })
+            void openPosition(page, {
+              chapter: position.chapter,
+              slide: slides[Number(i)] ?? 'question',
+              stop: 0,
+            })
           }
         />
       )}

@@ -1,13 +1,13 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { beside, type GuidePlace } from '../../chapters/place.ts'
+import { beside, type GuidePosition } from '../../chapters/position.ts'
 import type { Page } from '../run/page.ts'
 
 export const chapterOf = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
 /** The place of the guide that is shown. Null: the welcome, or a run of the visitor's own. */
-export function placeOf({ state, runner }: Page): GuidePlace | null {
+export function positionOf({ state, runner }: Page): GuidePosition | null {
   const chapter = chapterOf(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
   if (chapter === null || slide === undefined) return null
@@ -22,14 +22,14 @@ export function placeOf({ state, runner }: Page): GuidePlace | null {
 /** Opens a chapter at its question. Null opens the welcome, with a new run. */
 export function openChapter(page: Page, id: string | null): Promise<void> {
   const chapter = chapterOf(id)
-  if (chapter !== null) return openPlace(page, { chapter, slide: 'question', stop: 0 })
+  if (chapter !== null) return openPosition(page, { chapter, slide: 'question', stop: 0 })
   page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
   return page.runner.load({ options: {} })
 }
 
-export async function openPlace(
+export async function openPosition(
   page: Page,
-  { chapter, slide, stop, changes = '' }: GuidePlace,
+  { chapter, slide, stop, changes = '' }: GuidePosition,
 ): Promise<void> {
   const { runner, state } = page
   const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
@@ -53,7 +53,7 @@ export async function openPlace(
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */
-export function slideBeside(page: Page, by: -1 | 1): GuidePlace | null {
-  const place = placeOf(page)
-  return place === null || page.state.embed ? null : beside(place, by)
+export function slideBeside(page: Page, by: -1 | 1): GuidePosition | null {
+  const position = positionOf(page)
+  return position === null || page.state.embed ? null : beside(position, by)
 }

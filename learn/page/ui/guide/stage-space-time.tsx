@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { ArrowView, Plane } from '../../board/view.ts'
-import { type StageFrame, type StageNode, turnsOf } from '../../stage/frame.ts'
+import { roundsOf, type StageFrame, type StageNode } from '../../stage/frame.ts'
 import {
   drawSpaceTime,
   heightOf,
@@ -76,11 +76,11 @@ const rowOf = ({ id, state }: StageNode): Row => ({ name: id, isDown: state === 
 
 function arrowsOf(frames: readonly StageFrame[]): readonly ArrowView[] {
   return frames.flatMap(({ arrows, nodes }, step) => {
-    const turns = turnsOf(arrows)
-    const flight = FLIGHT / (Math.max(0, ...turns) + 1)
+    const rounds = roundsOf(arrows)
+    const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
     return arrows.map(({ from, to, label, outcome }, i): ArrowView => {
       const isLost = outcome === 'lost'
-      const sentMs = step + (turns[i] ?? 0) * flight
+      const sentMs = step + (rounds[i] ?? 0) * flight
       return {
         id: step * 1000 + i,
         from,

@@ -154,7 +154,7 @@ function Node({ node }: { readonly node: StageNode }) {
 /** Draws who sends to whom, between the columns. */
 function Scene({ frame }: { readonly frame: StageFrame }) {
   const { nodes, arrows } = frame
-  const places = useMemo(() => new Map(nodes.map(({ id }, i) => [id, (i + 0.5) / nodes.length])), [nodes])
+  const positions = useMemo(() => new Map(nodes.map(({ id }, i) => [id, (i + 0.5) / nodes.length])), [nodes])
   const height = arrows.length === 0 ? 24 : Math.max(60, Math.min(HEIGHT, 34 + arrows.length * 24))
   return (
     <div class="scene">
@@ -173,7 +173,7 @@ function Scene({ frame }: { readonly frame: StageFrame }) {
       >
         <Arrowhead id="stage-arrow" size={11.2} />
         {arrows.map(({ from, to, outcome }, i) => {
-          const [a, b] = [(places.get(from) ?? 0) * 1000, (places.get(to) ?? 0) * 1000]
+          const [a, b] = [(positions.get(from) ?? 0) * 1000, (positions.get(to) ?? 0) * 1000]
           const y = 20 + ((height - 34) * (i + 0.5)) / arrows.length
           const end = outcome === 'delivered' ? b : (a + b) / 2
           return (
@@ -191,7 +191,7 @@ function Scene({ frame }: { readonly frame: StageFrame }) {
       </svg>
       <ol class="stage-labels" style={{ height: rem(height) }}>
         {arrows.map(({ from, to, label, fields, outcome }, i) => {
-          const middle = ((places.get(from) ?? 0) + (places.get(to) ?? 0)) / 2
+          const middle = ((positions.get(from) ?? 0) + (positions.get(to) ?? 0)) / 2
           const top = 20 + ((height - 34) * (i + 0.5)) / arrows.length
           return (
             <li

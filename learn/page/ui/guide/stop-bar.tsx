@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
-import { type GuidePlace, type Slide, titleOf } from '../../chapters/place.ts'
+import { type GuidePosition, type Slide, titleOf } from '../../chapters/position.ts'
 import { usePage } from '../run/page.ts'
-import { openPlace, placeOf, slideBeside } from './open-scenario.ts'
+import { openPosition, positionOf, slideBeside } from './open-scenario.ts'
 
 interface StopBarProps {
   /** The stop that is shown, counted from 0. Between two stops it is a fraction. */
@@ -22,7 +22,7 @@ const NUMBERED_MAX = 8
 /** A reader who only leafs through the slides causes no recording. */
 const PREPARE_AFTER_MS = 150
 
-const nameOf = ({ chapter, slide }: GuidePlace): string =>
+const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : titleOf(slide)
 
 /**
@@ -34,18 +34,18 @@ export function StopBar(props: StopBarProps) {
   const page = usePage()
   const [before, after] = [slideBeside(page, -1), slideBeside(page, 1)]
   const isLast = at >= count - 1
-  const turn = (by: -1 | 1) => {
+  const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
     const slide = by > 0 ? after : before
     if (to >= 0 && to < count) onGo?.(to)
-    else if (slide !== null) void openPlace(page, slide)
+    else if (slide !== null) void openPosition(page, slide)
   }
   usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
   usePrepared(at <= (count - 1) / 2 && !playing ? before?.slide : undefined)
   useLayoutEffect(() => {
-    page.player = { turn, toggle: onPlay ?? null }
+    page.player = { move, toggle: onPlay ?? null }
     return () => {
-      if (page.player?.turn === turn) page.player = null
+      if (page.player?.move === move) page.player = null
     }
   })
   return (
@@ -61,7 +61,7 @@ export function StopBar(props: StopBarProps) {
           aria-label="back"
           title="back (←)"
           disabled={at === 0 && before === null}
-          onClick={() => turn(-1)}
+          onClick={() => move(-1)}
         >
           ‹ Back
         </button>
@@ -75,7 +75,7 @@ export function StopBar(props: StopBarProps) {
           class="primary next"
           title="next (→)"
           disabled={isLast && after === null}
-          onClick={() => turn(1)}
+          onClick={() => move(1)}
         >
           {isLast && after !== null ? `Next: ${nameOf(after)}` : 'Next'} ›
         </button>
@@ -132,9 +132,9 @@ export function BoardStops() {
   const page = usePage()
   const { runner } = page
   const { told, stop, playing, isAtStop, board } = runner
-  const place = placeOf(page)
-  if (place === null || board === null) return null
-  const onGo = (to: number) => void openPlace(page, { ...place, stop: to })
+  const position = positionOf(page)
+  if (position === null || board === null) return null
+  const onGo = (to: number) => void openPosition(page, { ...position, stop: to })
   const onPlay = () => runner.toggle()
   if (told === null)
     return (

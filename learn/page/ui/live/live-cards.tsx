@@ -67,7 +67,7 @@ export function ActButton({ name }: { readonly name: string }) {
 function ServerFacts({ server, cardData }: { readonly server: LiveServer; readonly cardData: CardData }) {
   const { rates, replicas, storage } = server
   const dirty = replicas.reduce((sum, replica) => sum + replica.dirty, 0)
-  const questions = cardData.versionQueries(server.name) ?? 0
+  const queries = cardData.versionQueries(server.name) ?? 0
   return (
     <p class="live-facts">
       {rates !== null && (
@@ -81,9 +81,9 @@ function ServerFacts({ server, cardData }: { readonly server: LiveServer; readon
           <b class="dirty-count">{shortNumber(dirty)} dirty</b>
         </Fact>
       )}
-      {questions > 0 && (
+      {queries > 0 && (
         <Fact hint="version queries: reads of dirty keys need the tail (CRAQ §2.3)">
-          asks the tail {shortNumber(questions)}/s
+          asks the tail {shortNumber(queries)}/s
         </Fact>
       )}
       {replicas.length > 0 && (

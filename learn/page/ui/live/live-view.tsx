@@ -133,7 +133,7 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
           />
         </ClockContext.Provider>
       </CardPartsContext.Provider>
-      {snapshot.strangers.length > 0 && <Strangers strangers={snapshot.strangers} />}
+      {snapshot.unidentified.length > 0 && <Unidentified unidentified={snapshot.unidentified} />}
     </CardDataContext.Provider>
   )
 }
@@ -149,10 +149,10 @@ function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly cha
 }
 
 /** Nobody knows what they are, so that they have no place on the board. */
-function Strangers({ strangers }: { readonly strangers: LiveSnapshot['strangers'] }) {
+function Unidentified({ unidentified }: { readonly unidentified: LiveSnapshot['unidentified'] }) {
   return (
-    <ul class="live-strangers" aria-label="processes that have not answered yet">
-      {strangers.map(({ name, address, error }) => (
+    <ul class="live-unidentified" aria-label="processes that have not answered yet">
+      {unidentified.map(({ name, address, error }) => (
         <li key={address}>
           <b>{name}</b> has not answered yet: {error} <ActButton name={name} />
         </li>

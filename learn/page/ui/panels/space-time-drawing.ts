@@ -208,8 +208,8 @@ function drawTip(
   const angle = Math.atan2(tip.y - tip.fromY, tip.x - tip.fromX)
   context.beginPath()
   context.moveTo(tip.x, tip.y)
-  for (const turn of [2.7, -2.7])
-    context.lineTo(tip.x + 7 * Math.cos(angle + turn), tip.y + 7 * Math.sin(angle + turn))
+  for (const offset of [2.7, -2.7])
+    context.lineTo(tip.x + 7 * Math.cos(angle + offset), tip.y + 7 * Math.sin(angle + offset))
   context.fill()
 }
 

@@ -20,8 +20,8 @@ const KEYS: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.
 
 /** Some seconds of the visitor's incarnation. */
 const zoomFor = (speed: number): number => {
-  const place = WIDTHS.findIndex((width) => width >= speed * 5000)
-  return place < 0 ? WIDTHS.length - 1 : place
+  const index = WIDTHS.findIndex((width) => width >= speed * 5000)
+  return index < 0 ? WIDTHS.length - 1 : index
 }
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)

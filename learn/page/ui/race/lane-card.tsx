@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import { indexOfPlace, PROTOCOLS, replicasAtA } from '../../race/conditions.ts'
+import { indexOfPosition, PROTOCOLS, replicasAtA } from '../../race/conditions.ts'
 import { type Figures, type Latency, PURPOSES, type ShownLane, type View } from '../../race/record.ts'
 import { usePainter } from '../run/page.ts'
 import { drawAnswers, drawMessages } from './track-drawing.ts'
@@ -83,12 +83,12 @@ function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): st
   const { conditions } = lane
   const { crash, slow, slowness } = conditions
   const { first } = PROTOCOLS[lane.protocol]
-  if (crash !== null && crash.atMs <= nowMs && indexOfPlace(crash.place, conditions) === replica)
+  if (crash !== null && crash.atMs <= nowMs && indexOfPosition(crash.position, conditions) === replica)
     return 'dead'
   if (members[0] === replica) return first
   if (first === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
-  if (slowness > 1 && indexOfPlace(slow, conditions) === replica) return 'slow'
+  if (slowness > 1 && indexOfPosition(slow, conditions) === replica) return 'slow'
   return conditions.replicas > 3 ? '' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
 }
 
@@ -99,7 +99,7 @@ function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: V
   const role = roleOf(props, replica)
   const percent = (share: number) => `${Math.round(100 * share)}%`
   const total = busy.read + busy.write + busy.other
-  const isSlow = conditions.slowness > 1 && indexOfPlace(conditions.slow, conditions) === replica
+  const isSlow = conditions.slowness > 1 && indexOfPosition(conditions.slow, conditions) === replica
   return (
     <div
       class="lane-replica"

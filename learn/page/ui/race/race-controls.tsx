@@ -1,16 +1,16 @@
 import { LANES_MAX, LANES_MIN, PROTOCOL_NAMES, SLIDERS } from '../../race/changes.ts'
 import {
   type Conditions,
-  PLACES,
+  POSITIONS,
   PROTOCOLS,
   type ProtocolName,
-  type ReplicaPlace,
+  type ReplicaPosition,
 } from '../../race/conditions.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import type { RacePlayer } from './race-player.ts'
 
-const PLACE_TEXTS: Readonly<Record<ReplicaPlace, string>> = {
+const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
   first: 'head or leader',
   second: 'second replica',
   last: 'last replica',
@@ -31,7 +31,7 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
               <Select
                 name="the slow replica"
                 value={conditions.slow}
-                options={PLACES.map((place) => [place, PLACE_TEXTS[place]] as const)}
+                options={POSITIONS.map((position) => [position, POSITION_TEXTS[position]] as const)}
                 onChange={(slow) => player.change({ slow })}
               />
             ) : (
@@ -55,16 +55,16 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
     </div>
     <fieldset aria-label="crash">
       Crash now:
-      {PLACES.map((place) => (
+      {POSITIONS.map((position) => (
         <button
-          key={place}
+          key={position}
           type="button"
-          aria-pressed={conditions.crash?.place === place}
+          aria-pressed={conditions.crash?.position === position}
           onClick={() =>
-            conditions.crash?.place === place ? player.change({ crash: null }) : player.crash(place)
+            conditions.crash?.position === position ? player.change({ crash: null }) : player.crash(position)
           }
         >
-          {PLACE_TEXTS[place]}
+          {POSITION_TEXTS[position]}
         </button>
       ))}
     </fieldset>

@@ -6,7 +6,7 @@ import {
   LOAD_FROM_MS,
   lengthMsOf,
   RACE_MS,
-  type ReplicaPlace,
+  type ReplicaPosition,
 } from '../../race/conditions.ts'
 import { Lane } from '../../race/lane.ts'
 import { ownStops } from '../../race/races.ts'
@@ -140,9 +140,9 @@ export class RacePlayer implements Clock {
   }
 
   /** Crashes a replica at the moment that is shown, and plays on. A race has at most one crash. */
-  crash(place: ReplicaPlace): void {
+  crash(position: ReplicaPosition): void {
     const atMs = Math.min(RACE_MS, Math.round(this.#wantedMs))
-    this.change({ crash: { place, atMs } })
+    this.change({ crash: { position, atMs } })
     this.goTo(atMs)
     this.toggle()
   }

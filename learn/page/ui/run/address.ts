@@ -3,9 +3,9 @@ import { Board } from '../../board/board.ts'
 import { encodeLink } from '../../board/link.ts'
 import { DEFAULT_OPTIONS } from '../../board/options.ts'
 import type { Scenario } from '../../chapters/chapter.ts'
-import { addressOf, placeAt } from '../../chapters/place.ts'
+import { addressOf, positionAt } from '../../chapters/position.ts'
 import { decodeTrace, traceFrames } from '../../stage/trace.ts'
-import { chapterOf, openChapter, openPlace, placeOf } from '../guide/open-scenario.ts'
+import { chapterOf, openChapter, openPosition, positionOf } from '../guide/open-scenario.ts'
 import { type Page, showsBoard } from './page.ts'
 
 const FIRST_RUN = { options: {} }
@@ -20,8 +20,8 @@ export function followAddress(page: Page): Promise<void> {
     isDue = false
     const { runner, state } = page
     if (opening > 0 || runner.loading || runner.error !== null || state.route.type !== 'board') return
-    const place = runner.told === null ? null : placeOf(page)
-    const address = place === null ? exactAddress(page) : addressOf(place)
+    const position = runner.told === null ? null : positionOf(page)
+    const address = position === null ? exactAddress(page) : addressOf(position)
     if (address !== location.hash.slice(1)) history.replaceState(null, '', `#${address}`)
   }
   const writeSoon = () => {
@@ -42,8 +42,8 @@ export function followAddress(page: Page): Promise<void> {
 export function exactAddress(page: Page): string {
   const { state, runner } = page
   const { recording } = runner
-  const place = placeOf(page)
-  if (place !== null && (!showsBoard(state) || runner.isAtStop)) return addressOf(place)
+  const position = positionOf(page)
+  if (position !== null && (!showsBoard(state) || runner.isAtStop)) return addressOf(position)
   if (!showsBoard(state) || recording === null) return location.hash.slice(1)
   const run = encodeLink(recording)
   if (run === encodeLink({ options: DEFAULT_OPTIONS, actions: [], untilMs: 0 })) return 'board'
@@ -78,11 +78,11 @@ async function openAddress(page: Page, said: string): Promise<void> {
     return
   }
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
-  const place = placeAt(
+  const position = positionAt(
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
   )
-  if (typeof place !== 'string') return openPlace(page, place)
-  await refuse(page, place)
+  if (typeof position !== 'string') return openPosition(page, position)
+  await refuse(page, position)
 }
 
 /** Says why an address cannot be opened, above a run that the visitor can use. */

@@ -4,14 +4,14 @@ import { setLecture } from '../panels/top-bar.tsx'
 import { type Page, showsBoard } from './page.ts'
 
 function faster(page: Page, by: number): void {
-  const place = SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
-  const next = SPEEDS[Math.max(0, Math.min(SPEEDS.length - 1, place + by))]
+  const index = SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
+  const next = SPEEDS[Math.max(0, Math.min(SPEEDS.length - 1, index + by))]
   if (next !== undefined) page.runner.setSpeed(next[0])
 }
 
 const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
 /** A clicker sends Page Up and Page Down. */
-const TURNS: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
+const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
 
 function pressOnBoard(page: Page, key: string): boolean {
   const jump = JUMPS.find(([, , letter]) => letter === key)
@@ -27,9 +27,9 @@ function pressOnBoard(page: Page, key: string): boolean {
 /** @returns whether the key meant something. */
 function press(page: Page, key: string): boolean {
   const { player, state } = page
-  const by = TURNS[key]
+  const by = MOVES[key]
   if (showsBoard(state) && pressOnBoard(page, key)) return true
-  if (by !== undefined && player !== null) player.turn(by)
+  if (by !== undefined && player !== null) player.move(by)
   else if (key === ' ' && player?.toggle) player.toggle()
   else if (state.embed) return false
   else if (by !== undefined && state.lecture && state.scenario === null) changeChapter(page, by)

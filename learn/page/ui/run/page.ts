@@ -69,7 +69,7 @@ export class Page {
   readonly runner = new Runner()
   state: PageState = FIRST
   /** The actions of the player's keys. The `StopBar` that is shown sets them. */
-  player: { turn(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
+  player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
   readonly #listeners = new Set<() => void>()
 
   set(change: Partial<PageState>): void {

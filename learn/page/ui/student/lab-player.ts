@@ -38,7 +38,7 @@ export class LabPlayer {
     this.isLoading = true
     this.grade = null
     this.#draw()
-    this.#inTurn(async () => {
+    this.#enqueue(async () => {
       this.grade = await ask('load').finally(() => {
         this.isLoading = false
       })
@@ -48,29 +48,29 @@ export class LabPlayer {
 
   /** Shows the end of a run. */
   open(steps: readonly Step[]): void {
-    this.#inTurn(() => this.#show(movesOf(steps)))
+    this.#enqueue(() => this.#show(movesOf(steps)))
   }
 
   openRandom(): void {
-    this.#inTurn(async () => this.#show(movesOf(await ask('random')), 1))
+    this.#enqueue(async () => this.#show(movesOf(await ask('random')), 1))
   }
 
   /** Makes a move by hand. It replaces the rest of the run. */
   make(move: BoardMove): void {
-    this.#inTurn(() => this.#show([...this.moves.slice(0, this.at), move]))
+    this.#enqueue(() => this.#show([...this.moves.slice(0, this.at), move]))
   }
 
   goTo(step: number): void {
-    this.#inTurn(() => this.#show(this.moves, step))
+    this.#enqueue(() => this.#show(this.moves, step))
   }
 
   back(): void {
-    this.#inTurn(() => this.#show(this.moves, Math.max(0, this.at - 1)))
+    this.#enqueue(() => this.#show(this.moves, Math.max(0, this.at - 1)))
   }
 
   /** Makes the next move. With `plays`, it goes on until the run ends or violates a property. */
   next(plays = false): void {
-    this.#inTurn(async () => {
+    this.#enqueue(async () => {
       const { upcoming, moves, at } = this
       if (upcoming === undefined) return
       await this.#show(at < moves.length ? moves : [...moves, upcoming], at + 1)
@@ -81,11 +81,11 @@ export class LabPlayer {
   }
 
   pause(): void {
-    this.#inTurn(async () => {})
+    this.#enqueue(async () => {})
   }
 
   /** Acts after all earlier actions, so that no quick click is lost. Every action stops the playing. */
-  #inTurn(action: () => Promise<void>): void {
+  #enqueue(action: () => Promise<void>): void {
     clearTimeout(this.#timer)
     this.#queue = this.#queue.then(async () => {
       clearTimeout(this.#timer)

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../protocol/timers.ts'
 
-export interface StrangersOptions {
+export interface UnauthenticatedLimits {
   /** One connection more cuts the oldest one off. */
   readonly countMax: number
   /** A connection that has not logged in by then is cut off. */
@@ -8,13 +8,13 @@ export interface StrangersOptions {
 }
 
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
-export class Strangers {
-  readonly #options: StrangersOptions
+export class UnauthenticatedClients {
+  readonly #options: UnauthenticatedLimits
   readonly #timers: Timers
   /** The oldest connection comes first. */
   readonly #waiting = new Map<object, { readonly cutOff: (reason: string) => void; readonly timer: Timer }>()
 
-  constructor(options: StrangersOptions, timers: Timers) {
+  constructor(options: UnauthenticatedLimits, timers: Timers) {
     this.#timers = timers
     this.#options = options
   }
@@ -39,8 +39,8 @@ export class Strangers {
   }
 
   #cutOff(connection: object, reason: string): void {
-    const stranger = this.#waiting.get(connection)
+    const waiting = this.#waiting.get(connection)
     this.forget(connection)
-    stranger?.cutOff(reason)
+    waiting?.cutOff(reason)
   }
 }

@@ -4,7 +4,7 @@ import { CHAPTERS } from './chapters.ts'
 
 export type Slide = 'question' | Scenario | 'answer'
 
-export interface GuidePlace {
+export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: Slide
   /** The stop or the picture, counted from 0. One beyond the last means the last. */
@@ -27,20 +27,20 @@ export const titleOf = (slide: Slide): string => (typeof slide === 'string' ? `T
 const idOf = (slide: Slide): string => (typeof slide === 'string' ? slide : slide.id)
 
 /** The beginning of the next slide, or the end of the one before. Null: the guide ends here. */
-export function beside({ chapter, slide }: GuidePlace, by: -1 | 1): GuidePlace | null {
+export function beside({ chapter, slide }: GuidePosition, by: -1 | 1): GuidePosition | null {
   const stop = by > 0 ? 0 : Infinity
   const all = CHAPTERS.flatMap((chapter) => slidesOf(chapter).map((slide) => ({ chapter, slide, stop })))
   return all[all.findIndex((each) => each.chapter === chapter && each.slide === slide) + by] ?? null
 }
 
-export function addressOf({ chapter, slide, stop, changes }: GuidePlace): string {
+export function addressOf({ chapter, slide, stop, changes }: GuidePosition): string {
   if (slide === 'question') return String(chapter.number)
   const path = `${chapter.number}/${idOf(slide)}${stop > 0 && Number.isFinite(stop) ? `/${stop + 1}` : ''}`
   return changes ? `${path}?${changes}` : path
 }
 
 /** @returns the place, or a sentence that says what is wrong with the address. */
-export function placeAt(address: string): GuidePlace | string {
+export function positionAt(address: string): GuidePosition | string {
   const [path = '', changes] = address.split('?')
   const [first, name, number] = path.toLowerCase().split('/')
   const chapter = CHAPTERS.find(({ id, number }) => number === Number(first) || id === first)

@@ -1,8 +1,14 @@
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { addressOf, beside, type GuidePlace, placeAt, slidesOf } from '../../learn/page/chapters/place.ts'
+import {
+  addressOf,
+  beside,
+  type GuidePosition,
+  positionAt,
+  slidesOf,
+} from '../../learn/page/chapters/position.ts'
 
-const at = (address: string) => placeAt(address) as GuidePlace
+const at = (address: string) => positionAt(address) as GuidePosition
 
 test('every slide has an address that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
@@ -23,8 +29,8 @@ test.each([
 })
 
 test('a wrong address is told what there is', () => {
-  expect(placeAt('7/nothing')).toContain('question, old-clean, answer, ask')
-  expect(placeAt('%')).toContain('no such chapter')
+  expect(positionAt('7/nothing')).toContain('question, old-clean, answer, ask')
+  expect(positionAt('%')).toContain('no such chapter')
 })
 
 test('the slides continue across chapters', () => {
