@@ -14,16 +14,16 @@ import { afterAllWrites, appendToLog, commitUpTo, truncateLog } from './state.ts
 
 export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntries, out: RaftOutbox): void {
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
-  // The reply waits for all writes: what we acknowledge must be durable, even if an earlier message brought
-  // it.
+  // The reply waits for all pending disk writes. The entries that we acknowledge must be durable, even if
+  // they came in an earlier message.
   // Rule: acks-before-the-disk
   const afterWrite = afterAllWrites(raft)
   out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)
 }
 
-/** `null` if our log agrees with the leader's at `prevIndex`. */
+/** Returns the conflict with the leader's log at `prevIndex`, or `null` if the logs agree there. */
 function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntries): Conflict | null {
-  // What the snapshot covers was committed, so the leader has the same (LeaderCompleteness).
+  // The entries in our snapshot are committed, so the leader has the same entries (LeaderCompleteness).
   if (prevIndex < log.base.lastIndex) return null
   const ours = log.termAt(prevIndex)
   if (ours === prevTerm) return null
@@ -40,15 +40,15 @@ function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: 
   const agreed = asLogIndex(prevIndex + entries.length)
   const fresh = entries.slice(countHeld(raft.log, entries))
   if (fresh.length > 0) appendFresh(raft, fresh, out)
-  // Commit no further than this message vouches for: beyond it our log may hold entries that the leader does
-  // not have (Raft Figure 2).
+  // Commit only up to the last entry that this message confirms. Beyond it, our log may hold entries that the
+  // leader does not have (Raft Figure 2).
   commitUpTo(raft, asLogIndex(Math.min(commit, agreed)), out)
   return { type: 'matched', index: agreed }
 }
 
 /**
- * Counts the entries that we hold already. A late message may be a prefix of later ones, and must not
- * truncate what it does not contradict.
+ * Counts the entries that are already in our log. A delayed message may repeat only a part of them. It must
+ * not truncate later entries that do not conflict with it.
  */
 // Rule: truncates-what-matches
 function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
@@ -69,8 +69,8 @@ function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
 }
 
 /**
- * Appends entries. The first of them is either the next one in our log, or contradicts what we have there:
- * then that entry and all after it are dropped.
+ * Appends entries. If the first one conflicts with an entry in our log, that entry and all later ones are
+ * deleted first.
  */
 function appendFresh(raft: Raft, entries: readonly LogEntry[], out: RaftOutbox): void {
   const from = entries[0]?.index ?? NO_INDEX

@@ -26,8 +26,9 @@ import {
 } from './state.ts'
 
 /**
- * The election restriction (Raft §5.4.1): a higher last term wins; in the same term, at least the length.
- * "The longest log wins" would be wrong: 5 6 7 is longer than 5 8, but 8 may have been committed.
+ * The election restriction (Raft §5.4.1): the candidate's last entry must have a higher term than ours, or
+ * the same term and at least the same index. "The longest log wins" would be wrong: a log with the terms 5 6
+ * 7 is longer than one with 5 8, but the entry of term 8 may be committed.
  */
 export function isUpToDate(
   candidate: { readonly lastTerm: Term; readonly lastIndex: LogIndex },
@@ -38,9 +39,9 @@ export function isUpToDate(
   return candidate.lastIndex >= log.last
 }
 
-/** Whether a leader was heard so recently that nobody has reason to replace it. */
+/** Whether we are the leader, or received a message from the leader within the minimum election timeout. */
 export function hasLiveLeader(raft: Raft): boolean {
-  if (raft.role.type === 'leader') return true // check-quorum makes it resign when it is not
+  if (raft.role.type === 'leader') return true // check-quorum makes a leader step down when it loses its majority
   return raft.leader !== null && raft.electionElapsed < raft.limits.electionTicksMin
 }
 
@@ -54,9 +55,9 @@ export function onElectionTick(raft: Raft, out: RaftOutbox): void {
 }
 
 /**
- * Whether this member may stand for election. It may even if the newest configuration leaves it out, as long
- * as that may never be committed: the voters who would commit it may all hold shorter logs, and then only
- * this member can be elected (thesis §4.2.2).
+ * Whether this member may become a candidate. A member that the newest configuration removes still may, while
+ * that configuration is uncommitted. The remaining voters may all have shorter logs, and then only this
+ * member can be elected (thesis §4.2.2).
  */
 function mayStand(raft: Raft): boolean {
   if (isVoter(raft)) return true
@@ -68,7 +69,7 @@ function mayStand(raft: Raft): boolean {
   )
 }
 
-/** Joins a term as a follower. A vote given in this term stays. */
+/** Becomes a follower in `term`. If we have already voted in that term, the vote is kept. */
 export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null, out: RaftOutbox): void {
   if (term > raft.term) {
     setHardState(raft, { term, votedFor: null }, out)
@@ -81,8 +82,8 @@ export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null, 
 }
 
 /**
- * Asks first whether an election could be won, so that a member that was cut off deposes nobody (thesis
- * §9.6).
+ * Asks the voters whether we could win an election, before we raise our term. So a member that was
+ * partitioned cannot force a healthy leader to step down (thesis §9.6).
  */
 function startPreVote(raft: Raft, out: RaftOutbox): void {
   restartElectionTimer(raft)
@@ -109,7 +110,7 @@ export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteReq
 }
 
 export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, out: RaftOutbox): void {
-  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return // late
+  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return // stale, or refused
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size >= quorumOf(raft)) startElection(raft, { transfer: false }, out)
@@ -119,7 +120,7 @@ function startElection(raft: Raft, { transfer }: { readonly transfer: boolean },
   restartElectionTimer(raft)
   raft.leader = null
   const voteWrite = setHardState(raft, { term: asTerm(raft.term + 1), votedFor: raft.self }, out)
-  // Its own vote counts like any other: only once it is durable.
+  // The candidate counts its own vote only when that vote is on disk.
   raft.role = { type: 'candidate', grants: new Set(), voteWrite }
   const { term, log } = raft
   for (const to of peersOf(raft)) {
@@ -148,7 +149,7 @@ export function onVoteRequest(raft: Raft, from: MemberId, request: VoteRequest, 
 }
 
 export function onVoteReply(raft: Raft, from: MemberId, reply: VoteReply, out: RaftOutbox): void {
-  // The reply is late, or refuses.
+  // Ignore a stale reply, a refusal, and a reply from a non-voter.
   if (raft.role.type !== 'candidate' || !reply.granted || !raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size >= quorumOf(raft)) becomeLeader(raft, out)
@@ -177,12 +178,16 @@ function becomeLeader(raft: Raft, out: RaftOutbox): void {
   raft.role = leader
   raft.leader = raft.self
   raft.incoming = null
-  // Without an entry of its own term it could not commit what it inherited (Raft §5.4.2, §8).
+  // Append a no-op. A leader can commit entries of earlier terms only together with an entry of its own term
+  // (Raft §5.4.2, §8).
   appendToLog(raft, [{ term: raft.term, index: noopIndex, command: null }], out)
   replicateToAll(raft, leader, out)
 }
 
-/** A leader that does not hear a majority resigns: its clients should look elsewhere (thesis §6.2). */
+/**
+ * A leader steps down if no majority has answered within an election timeout, so that its clients try another
+ * member (thesis §6.2).
+ */
 export function checkQuorum(raft: Raft, leader: Leader, out: RaftOutbox): void {
   leader.quorumElapsed += 1
   if (leader.quorumElapsed < raft.limits.electionTicksMin) return
@@ -198,10 +203,12 @@ export function checkQuorum(raft: Raft, leader: Leader, out: RaftOutbox): void {
 /** Resigns as leader, and stays in the same term. */
 export const stepDown = (raft: Raft, out: RaftOutbox): void => becomeFollower(raft, raft.term, null, out)
 
-/** The leader wants us to take over: no pre-vote, and voters need not think it dead (thesis §3.10). */
+/**
+ * The leader asks us to take over. We skip the pre-vote, and voters may vote for us although their leader is
+ * alive (thesis §3.10).
+ */
 export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void {
-  // A duplicate that arrives after the transfer was given up is still safe: it causes an election like any
-  // other.
+  // A duplicate that arrives after the transfer was aborted is safe: it only causes an ordinary election.
   if (raft.role.type !== 'follower' || raft.leader !== from || !mayStand(raft)) return
   startElection(raft, { transfer: true }, out)
 }

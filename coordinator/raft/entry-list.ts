@@ -3,13 +3,16 @@ import { asLogIndex, type LogIndex, type Term } from './ids.ts'
 
 /** Number of entries that are packed together. */
 export const PACKED_TOGETHER = 256
-/** Longer runs are not packed: their commands are most of their size, and would only be copied. */
+/**
+ * A run with more bytes than this is not packed. Its commands take most of its memory, so packing would copy
+ * much and save little.
+ */
 const PACKED_BYTES_MAX = PACKED_TOGETHER * 4096
 
-/** Entries of one run whose commands lie in one piece of memory. */
+/** A run of consecutive entries whose commands are stored in one buffer. */
 interface PackedRun {
   readonly terms: readonly Term[]
-  /** Where each command ends; `null` is a no-op. */
+  /** End offset of each command in `bytes`, or `null` for a no-op. */
   readonly ends: readonly (number | null)[]
   readonly bytes: Uint8Array
 }
@@ -17,17 +20,17 @@ interface PackedRun {
 type Run = PackedRun | readonly LogEntry[]
 
 /**
- * Consecutive entries of a log, by position. The newest ones are objects. Older ones, which are rarely read,
- * are packed: as objects they would take three times the memory, and would be most of what the garbage
- * collector of a busy member moves.
+ * Consecutive log entries, accessed by position. The newest entries are objects. Older entries are rarely
+ * read, and are packed into buffers. As objects they would take three times the memory, and cause most of the
+ * garbage collector's work on a busy member.
  *
- * An entry that was given out stays as it is, whatever happens to the list.
+ * An entry that the list has returned is never modified.
  */
 export class EntryList {
   /** Runs of `PACKED_TOGETHER` entries each. The first `#skipped` entries of the first run are gone. */
   #runs: Run[] = []
   #skipped = 0
-  /** The entries behind the runs: too few to fill another run. */
+  /** The entries after the last run. They are too few to fill another run. */
   #newest: LogEntry[] = []
   #firstIndex = asLogIndex(0)
 
@@ -43,7 +46,7 @@ export class EntryList {
     this.#newest = []
   }
 
-  /** @returns `null` outside of the list. */
+  /** Returns the entry at a position, or `null` if the position is outside the list. */
   at(position: number): LogEntry | null {
     if (position < 0) return null
     const place = position + this.#skipped
@@ -80,7 +83,7 @@ export class EntryList {
     const place = Math.max(0, length) + this.#skipped
     const whole = Math.floor(place / PACKED_TOGETHER)
     if (whole < this.#runs.length) {
-      // The run in which the list now ends becomes objects again.
+      // Unpack the run in which the list now ends.
       this.#newest = this.slice(whole * PACKED_TOGETHER - this.#skipped, length)
       this.#runs.length = whole
       if (whole === 0) this.#skipped = 0

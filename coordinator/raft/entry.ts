@@ -13,5 +13,5 @@ export interface SnapshotMeta {
   readonly lastTerm: Term
 }
 
-/** Size of an entry, as every limit on bytes counts it. */
+/** Size of an entry for all byte limits: the length of its command. */
 export const entryBytes = (entry: LogEntry): number => (entry.command === null ? 0 : entry.command.length)

@@ -9,7 +9,7 @@ export interface Rng {
   next(): number
 }
 
-/** The part of the state that a restart must find again (Raft, Figure 2). */
+/** The state that must survive a restart (Raft, Figure 2). */
 export interface HardState {
   readonly term: Term
   readonly votedFor: MemberId | null
@@ -20,22 +20,29 @@ export interface Proposal {
   readonly command: Uint8Array
 }
 
-/** An event, as one member sees it. */
+/** An input of one member's Raft core. */
 export type RaftEvent =
   /** One tick of time has passed: 10 to 100 ms, as the runtime decides. */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly from: MemberId; readonly message: RaftMessage }
-  /** Each is answered by `proposed` or `rejectProposal` in the same step. */
+  /**
+   * New commands for the log. Each command is answered by `proposed` or `rejectProposal` in the same step.
+   */
   | { readonly type: 'propose'; readonly commands: readonly Proposal[] }
-  /** Every persist, and every installed snapshot, up to this write id would survive a power cut. */
+  /**
+   * All writes up to this id, from `persist` or `installSnapshot`, are on disk and would survive a power cut.
+   */
   | { readonly type: 'durable'; readonly write: WriteId }
-  /** Answered once by `readReady` or `readRefused`, perhaps in a later step. */
+  /**
+   * Requests a linearizable read. It is answered once, by `readReady` or `readRefused`, perhaps in a later
+   * step.
+   */
   | { readonly type: 'read-index'; readonly id: ReadId }
   /**
-   * The state machine durably holds a snapshot at this index, so the log before it may be dropped. A stale
-   * index is ignored. The runtime drops its stored prefix in order with the writes, and never while an
-   * earlier truncation is still on its way: otherwise the truncated entries would follow the snapshot after a
-   * restart.
+   * The state machine has a durable snapshot at this index, so the log before it may be deleted. A stale
+   * index is ignored. The runtime must delete the stored prefix in order with the other writes, and never
+   * while an earlier truncation is pending. Otherwise a restart would find the truncated entries after the
+   * snapshot.
    */
   | { readonly type: 'compacted'; readonly meta: SnapshotMeta }
   /**
@@ -43,10 +50,13 @@ export type RaftEvent =
    * newer one. Not answering is allowed: the leader asks again after `snapshotRetryTicks`.
    */
   | ({ readonly type: 'snapshot-chunk-read'; readonly to: MemberId } & SnapshotPart)
-  /** Only a leader can act on this. It gives up by itself after `electionTicksMax`. */
+  /**
+   * Hands leadership to another member. Only a leader acts on this. It aborts the transfer after
+   * `electionTicksMax`.
+   */
   | { readonly type: 'transfer-leadership'; readonly to: MemberId }
   /**
-   * The members as they should be, with at most one voter more or fewer than now. The answer is `proposed` or
+   * Proposes a new list of members, which may add or remove at most one voter. The answer is `proposed` or
    * `rejectProposal`.
    */
   | { readonly type: 'change-membership'; readonly id: ProposalId; readonly members: readonly MemberRow[] }
@@ -55,7 +65,7 @@ export interface SnapshotPart {
   readonly meta: SnapshotMeta
   readonly offset: number
   readonly bytes: Uint8Array
-  /** These are the last bytes. */
+  /** Whether this is the last chunk of the snapshot. */
   readonly done: boolean
 }
 
@@ -74,9 +84,9 @@ export type RejectReason =
   | 'transferring'
   | 'overloaded'
   | 'too-large'
-  /** The change of membership before this one, or this leader's first entry, is not committed yet. */
+  /** The previous membership change, or this leader's first entry, is not committed yet. */
   | 'change-pending'
-  /** More than one voter would come or go, or none would be left. */
+  /** The change would add or remove more than one voter, or would leave no voter. */
   | 'not-one-change'
 
 /**
@@ -88,41 +98,43 @@ export interface RaftOutbox {
    * from 1.
    */
   persist(record: PersistRecord): void
-  /** Must leave only once that write, and all before it, are durable. 0: at once. */
+  /** Send a message, but only after `afterWrite` and all earlier writes are durable. 0 means at once. */
   send(to: MemberId, message: RaftMessage, afterWrite: WriteId): void
   /**
-   * Newly committed, consecutive from the snapshot's `lastIndex + 1`, each index once per process
-   * incarnation. No-ops are among them. They may not be durable here yet, only on a majority.
+   * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +
+   * 1`, and each is delivered once per process incarnation. The entries are durable on a majority, but
+   * perhaps not yet on this member.
    */
   commit(entries: readonly LogEntry[]): void
   /**
-   * The command has this place in the leader's log. It takes effect if and only if an entry of this index
-   * *and term* is committed; if another term's entry is committed there, it never will.
+   * The leader has appended the command at this index. The command is applied if and only if an entry with
+   * this index *and term* is committed. If an entry of another term is committed at this index, the command
+   * is lost.
    */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
-  /** Nothing happened. `leader` is the member to ask instead, if known. */
+  /** The proposal was not appended. `leader` is the member to ask instead, if known. */
   rejectProposal(id: ProposalId, leader: MemberId | null, reason: RejectReason): void
   /**
    * The read may be served: every entry up to `index` has been given to `commit`, and no later one is needed.
    */
   readReady(id: ReadId, index: LogIndex): void
-  /** No leader confirmed it in time. Reads have no effect: ask again. */
+  /** No leader confirmed the read in time. A read has no effect, so it is safe to retry. */
   readRefused(id: ReadId): void
   /**
-   * Give the bytes of the newest snapshot (of `meta`, where not null) from this offset on; at most
-   * `bytesMax`.
+   * Read at most `bytesMax` bytes from `offset` of the snapshot `meta`, or of the newest snapshot if `meta`
+   * is null.
    */
   readSnapshot(
     to: MemberId,
     part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number },
   ): void
   /**
-   * Take bytes of the leader's snapshot. Offset 0 begins a new snapshot: throw away what was staged. Where
-   * `done`, the state machine must take over the whole snapshot, and then the entire stored log is dropped;
-   * `write` is durable when both are done. The runtime must make the snapshot durable before it drops the
-   * log. A crash between the two is harmless.
+   * Store a chunk of the leader's snapshot. Offset 0 begins a new snapshot: discard the chunks stored so far.
+   * If `done` is set, load the snapshot into the state machine, and then delete the whole stored log. `write`
+   * is durable when both steps are finished. The snapshot must be durable before the log is deleted. A crash
+   * between the two steps is harmless.
    */
   installSnapshot(part: SnapshotPart, write: WriteId): void
-  /** Called at the end of a step in which any of the three changed. */
+  /** Called at the end of a step in which the role, the term or the leader changed. */
   roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
 }

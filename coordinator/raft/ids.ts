@@ -1,11 +1,11 @@
-/** Names and numbers of Raft. Branded, so that a term cannot be passed as an index. */
+/** The ids and counters of Raft. They are branded types, so that a term cannot be passed as an index. */
 
 declare const brand: unique symbol
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name }
 
 /** One coordinator, for example `coordinator-1`. Stable across restarts. */
 export type MemberId = Brand<string, 'MemberId'>
-/** Raft's term: at most one leader each. Never an epoch of a chain. */
+/** A Raft term. Each term has at most one leader. It is unrelated to the epoch of a chain. */
 export type Term = Brand<number, 'Term'>
 /** Position in the replicated log, consecutive from 1. 0 means "before the first". */
 export type LogIndex = Brand<number, 'LogIndex'>

@@ -1,11 +1,11 @@
 /**
- * Every bound of the Raft core. A tick is as long as the runtime makes it, 10 to 100 ms.
- * Sizes are bytes of commands; framing comes on top.
+ * All limits of the Raft core. The runtime chooses the length of a tick, 10 to 100 ms. Sizes count the bytes
+ * of commands, without framing.
  */
 export interface RaftLimits {
   /**
-   * A follower that has not heard a leader for a random number of ticks in [min, max] calls an election (Raft
-   * §5.2).
+   * The election timeout: a random number of ticks in [min, max]. A follower that receives nothing from a
+   * leader for that long starts an election (Raft §5.2).
    */
   readonly electionTicksMin: number
   readonly electionTicksMax: number
@@ -19,25 +19,24 @@ export interface RaftLimits {
   /** One AppendEntries carries at most this much, or one entry if that alone is larger. */
   readonly batchEntriesMax: number
   readonly batchBytesMax: number
-  /** Entries that were sent to one follower and are not acknowledged yet. One entry may exceed this. */
+  /** Limit on the unacknowledged entries sent to one follower. A single large entry may exceed it. */
   readonly inflightEntriesMax: number
   readonly inflightBytesMax: number
   /**
-   * Entries in the leader's log that are not committed yet. Beyond this, proposals are rejected as
-   * `overloaded`.
+   * Limit on the uncommitted entries in the leader's log. Beyond it, proposals are rejected as `overloaded`.
    */
   readonly uncommittedEntriesMax: number
   readonly uncommittedBytesMax: number
   /**
-   * Entries that are kept in memory behind the snapshot, so that a follower that lags a little needs no
-   * snapshot.
+   * Limit on the entries that stay in memory although the snapshot covers them. With them, a follower that
+   * lags a little can catch up without a snapshot.
    */
   readonly retainedEntriesMax: number
   readonly retainedBytesMax: number
   readonly snapshotChunkBytesMax: number
   /** A chunk unanswered for this long is read and sent again. */
   readonly snapshotRetryTicks: number
-  /** Reads that wait for an answer, on the leader and on each follower. */
+  /** Limit on the reads that wait for an answer, on the leader and on each follower. */
   readonly pendingReadsMax: number
   /** A forwarded read unanswered for this long is refused. */
   readonly readTicksMax: number
@@ -75,7 +74,7 @@ export function checkRaftLimits(limits: RaftLimits): void {
   const rules: readonly (readonly [holds: boolean, rule: string])[] = [
     // One lost heartbeat must not look like a dead leader.
     [limits.electionTicksMin > 2 * limits.heartbeatTicks, 'electionTicksMin > 2 * heartbeatTicks'],
-    // Without a spread, candidates split the vote again and again (Raft §5.2).
+    // Without random timeouts, candidates could split the vote again and again (Raft §5.2).
     [limits.electionTicksMax > limits.electionTicksMin, 'electionTicksMax > electionTicksMin'],
     [limits.inflightEntriesMax >= limits.batchEntriesMax, 'inflightEntriesMax >= batchEntriesMax'],
     [limits.inflightBytesMax >= limits.batchBytesMax, 'inflightBytesMax >= batchBytesMax'],

@@ -5,21 +5,21 @@ import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
 
 /**
- * The replicated log, in memory, without the prefix that a snapshot stands for. It begins after `base`, which
- * may lie before the snapshot: a few entries are retained for followers that lag a little.
+ * The replicated log in memory, without the prefix that a snapshot has replaced. It begins after `base`.
+ * `base` may be older than the snapshot, because a few entries are retained for followers that lag a little.
  */
 export class RaftLog {
   #snapshot: SnapshotMeta
   #base: SnapshotMeta
   #entries = new EntryList()
   /**
-   * Bytes of all entries up to and including the one at the same position; only differences mean anything.
+   * Running total of entry bytes, one number per position. Only the difference of two totals is meaningful.
    */
   #bytesThrough: number[] = []
   #bytesThroughBase = 0
 
   /**
-   * Entries that the snapshot covers are skipped; entries that do not continue it are dropped (see
+   * Skips the entries that the snapshot covers. Drops all entries if they conflict with the snapshot (see
    * `isReplaced`).
    */
   constructor(snapshot: SnapshotMeta, entries: readonly LogEntry[]) {
@@ -33,7 +33,7 @@ export class RaftLog {
     return this.#snapshot
   }
 
-  /** The entry just before the first one held: its term is known, its command is gone. */
+  /** Index and term of the entry just before the first entry in memory. */
   get base(): SnapshotMeta {
     return this.#base
   }
@@ -46,18 +46,21 @@ export class RaftLog {
     return this.#entries.termAt(this.#entries.length - 1) ?? this.#base.lastTerm
   }
 
-  /** The term at an index, or `null` where the log does not reach or has been compacted away. */
+  /** The term at an index, or `null` if the index is beyond the end of the log or has been compacted. */
   termAt(index: LogIndex): Term | null {
     if (index === this.#base.lastIndex) return this.#base.lastTerm
     return this.#entries.termAt(index - this.#base.lastIndex - 1)
   }
 
-  /** The entries of an inclusive range, which must be held. */
+  /** Returns the entries of an inclusive range. The log must hold the whole range. */
   slice(from: LogIndex, to: LogIndex): LogEntry[] {
     return this.#entries.slice(from - this.#base.lastIndex - 1, to - this.#base.lastIndex)
   }
 
-  /** Returns as many entries from `from` on as fit. The first one always fits. */
+  /**
+   * Returns as many entries from index `from` as fit into `room`. The first entry is returned even if it is
+   * too large.
+   */
   batch(from: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogEntry[] {
     const start = from - this.#base.lastIndex - 1
     const stop = Math.min(this.#entries.length, start + room.entriesMax)
@@ -74,7 +77,7 @@ export class RaftLog {
     return this.#bytesThroughAt(upTo - base - 1) - this.#bytesThroughAt(Math.max(after, base) - base - 1)
   }
 
-  /** The first held index whose term equals that of `index`: XIndex of a conflict. */
+  /** Returns the first index in memory that has the same term as `index`. This is `xIndex` of a conflict. */
   firstOfTermAt(index: LogIndex): LogIndex {
     const term = this.termAt(index)
     return term === null ? NO_INDEX : this.#firstWhere((other) => other >= term)
@@ -105,7 +108,7 @@ export class RaftLog {
     this.#bytesThrough.length = this.#entries.length
   }
 
-  /** Forgets all up to `upTo`, which the snapshot covers (Raft §7). */
+  /** Deletes the entries up to `upTo`, which the snapshot covers (Raft §7). */
   compact(upTo: LogIndex, snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
     const term = this.termAt(upTo)
@@ -117,7 +120,10 @@ export class RaftLog {
     this.#base = { lastIndex: upTo, lastTerm: term }
   }
 
-  /** How far `compact` may go so that the last entries before `index` stay, within both bounds. */
+  /**
+   * Returns the index up to which `compact` should delete, so that as many entries up to `index` remain as
+   * fit into `room`.
+   */
   retainedFrom(index: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogIndex {
     let upTo: number = index
     const least = Math.max(this.#base.lastIndex, index - room.entriesMax)
@@ -156,8 +162,9 @@ export class RaftLog {
 }
 
 /**
- * Whether a log read from disk is the one that this snapshot was to replace: it does not agree with the
- * snapshot at its last index. A crash between "snapshot stored" and "old log dropped" leaves it behind.
+ * Whether a log read from disk is an obsolete one that this snapshot replaces. Such a log disagrees with the
+ * snapshot at the snapshot's last index. It remains after a crash between storing the snapshot and deleting
+ * the old log.
  */
 export function isReplaced(snapshot: SnapshotMeta, entries: readonly LogEntry[]): boolean {
   const first = entries[0]

@@ -1,8 +1,7 @@
 /**
- * Changes who belongs to the ensemble, one server at a time (Raft thesis §4.1-4.2). Any majority of the old
- * voters and any majority of the new ones share a member, so two leaders can never be elected at once. The
- * caller makes sure that a new member has caught up before it gets its vote, and that those who stay are
- * alive.
+ * Changes the members of the ensemble, one at a time (Raft thesis §4.1-4.2). Any majority of the old voters
+ * overlaps any majority of the new voters, so two leaders can never be elected at once. The caller must check
+ * that a new member has caught up before it becomes a voter, and that the remaining members are alive.
  */
 import { restartElectionTimer, stepDown } from './election.ts'
 import type { RaftOutbox, RejectReason } from './events.ts'
@@ -15,8 +14,8 @@ import type { Leader, Raft } from './state.ts'
 import { appendToLog, isVoter } from './state.ts'
 
 /**
- * Answers like a proposal, in the same step. The new configuration counts at once at this member, and
- * elsewhere when its entry arrives.
+ * Proposes a new configuration, and answers with `proposed` or `rejectProposal` in the same step. This member
+ * uses the configuration at once. The other members use it when they receive its entry.
  */
 export function onChangeMembership(
   raft: Raft,
@@ -38,8 +37,8 @@ function refusal(raft: Raft, members: readonly MemberRow[]): RejectReason | null
   if (role.type !== 'leader') return 'not-leader'
   if (role.transfer !== null) return 'transferring'
   const current = newestOf(raft.memberships)
-  // The change before must be committed, and so must an entry of our own term. Otherwise two leaders could
-  // each have a change on the way that the other has not seen, and both could be committed (the bug in the
+  // The previous change must be committed, and so must an entry of our own term. Otherwise two leaders could
+  // each start a change that the other has not seen, and both changes could be committed (the bug in the
   // first version of the thesis, corrected in 2015).
   if (current.index > commit || role.noopIndex > commit) return 'change-pending'
   const ids = new Set(members.map(({ id }) => id))
@@ -54,13 +53,13 @@ function refusal(raft: Raft, members: readonly MemberRow[]): RejectReason | null
 export function advanceMembership(raft: Raft, leader: Leader, out: RaftOutbox): void {
   const { memberships, commit } = raft
   const { index, members } = newestOf(memberships)
-  if (index > commit) return // those who leave still get the log: so they hear of it
+  if (index > commit) return // keep replicating to removed members, so that they learn of their removal
   const belongs = (id: MemberId): boolean => members.some((member) => member.id === id)
   for (const id of leader.progress.keys()) if (!belongs(id)) leader.progress.delete(id)
   if (leader.transfer !== null && !belongs(leader.transfer.to)) leader.transfer = null
   if (isVoter(raft) || index === 0) return
-  // Its own removal is committed (thesis §4.2.2). The member that holds all of its log takes over at once, so
-  // that the others need not wait for a timeout.
+  // The leader's own removal is committed (thesis §4.2.2). It asks the most up-to-date voter to start an
+  // election at once, so that the ensemble need not wait for a timeout.
   const [best] = [...leader.progress]
     .filter(([id]) => raft.voters.includes(id))
     .sort(([, a], [, b]) => b.match - a.match)

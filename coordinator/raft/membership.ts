@@ -1,7 +1,7 @@
 /**
- * The members of the ensemble, which are kept in the log (Raft thesis §4). A configuration is an entry like
- * any other, and counts as soon as it is in a member's log, committed or not. This file does not know when a
- * change is allowed.
+ * The members of the ensemble, which are stored in the log (Raft thesis §4). A configuration is an ordinary
+ * log entry. A member uses it as soon as it is in that member's log, committed or not. This file does not
+ * decide when a change is allowed.
  */
 
 import * as v from 'valibot'
@@ -12,20 +12,24 @@ import { asLogIndex, asMemberId, NO_INDEX } from './ids.ts'
 /** One member in a configuration. */
 export interface MemberRow {
   readonly id: MemberId
-  /** A learner gets the log, and neither votes nor counts (thesis §4.2.1). */
+  /**
+   * False for a learner: it receives the log, but does not vote or count towards a majority (thesis §4.2.1).
+   */
   readonly voter: boolean
   /** Where to find the member, in the runtime's own format. */
   readonly address: string
 }
 
-/** A configuration, and the entry that brought it. Index 0: the member was started with it. */
+/**
+ * A configuration and the index of its log entry. Index 0 means the initial configuration, given at startup.
+ */
 export interface Membership {
   readonly index: LogIndex
   /** Sorted by id. */
   readonly members: readonly MemberRow[]
 }
 
-/** The configuration that an ensemble is founded with. */
+/** The initial configuration of a new ensemble. */
 export const foundingMembership = (voters: readonly MemberId[]): Membership => ({
   index: NO_INDEX,
   members: sorted(voters.map((id) => ({ id, voter: true, address: '' }))),
@@ -42,13 +46,13 @@ const MAGIC = 'CTNM'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** The command of a configuration entry. No other command begins like that. */
+/** Encodes a configuration as the command of a log entry. No other command begins with `MAGIC`. */
 export function encodeMembership(members: readonly MemberRow[]): Uint8Array {
   const rows = sorted(members).map(({ id, voter, address }) => [id, voter, address])
   return encoder.encode(MAGIC + JSON.stringify(rows))
 }
 
-/** @returns null for an entry of another kind. */
+/** Returns the members in a configuration entry, or null for any other entry. */
 export function decodeMembership(command: Uint8Array | null): readonly MemberRow[] | null {
   if (command === null || command.length < MAGIC.length) return null
   for (let n = 0; n < MAGIC.length; n += 1) if (command[n] !== MAGIC.charCodeAt(n)) return null
@@ -57,14 +61,17 @@ export function decodeMembership(command: Uint8Array | null): readonly MemberRow
 
 const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
 
-/** Rows as arrays of plain values, as they travel with a snapshot. @returns null for anything else. */
+/**
+ * Parses members from `[id, voter, address]` arrays, the form sent with a snapshot. Returns null for invalid
+ * input.
+ */
 export function membersOf(raw: unknown): readonly MemberRow[] | null {
   if (!v.is(rowsSchema, raw)) return null
   const members = raw.map(([id, voter, address]) => ({ id: asMemberId(id), voter, address }))
   return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
 }
 
-/** The configurations that these entries bring. */
+/** Returns the configurations that these entries contain. */
 function membershipsIn(entries: readonly LogEntry[]): Membership[] {
   const found: Membership[] = []
   for (const { index, command } of entries) {
@@ -75,12 +82,14 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of configurations that are kept behind the newest one: a snapshot on its way to a follower needs the
- * configuration that it was taken under.
+ * Number of recent configurations that are kept. A snapshot is sent to a follower together with the
+ * configuration at its index, which may be an old one.
  */
 const KEPT = 64
 
-/** The history of a log's configurations, oldest first, never empty. */
+/**
+ * Adds the configurations in `entries` to a history. A history is ordered oldest first, and is never empty.
+ */
 export function extended(
   history: readonly Membership[],
   entries: readonly LogEntry[],
@@ -89,20 +98,20 @@ export function extended(
   return added.length === 0 ? history : [...history, ...added].slice(-KEPT)
 }
 
-/** Drops the configurations that came with this entry or a later one: they were never committed. */
+/** Drops the configurations at index `from` and later. They were never committed. */
 export function truncatedFrom(history: readonly Membership[], from: LogIndex): readonly Membership[] {
   const kept = history.filter(({ index }) => index < from)
   return kept.length === 0 ? history.slice(0, 1) : kept
 }
 
-/** The newest of a history. */
+/** Returns the newest configuration of a history. */
 export function newestOf(history: readonly Membership[]): Membership {
   return history.at(-1) ?? { index: NO_INDEX, members: [] }
 }
 
 /**
- * The configuration of the state after this entry; null where it is no longer known, or no entry ever brought
- * it.
+ * Returns the configuration in force at `lastIndex`. Returns null if it is no longer in the history, or is
+ * the initial configuration.
  */
 export function membershipAt(history: readonly Membership[], lastIndex: LogIndex): Membership | null {
   const at = history.filter(({ index }) => index <= lastIndex).at(-1)

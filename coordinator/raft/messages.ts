@@ -1,6 +1,6 @@
 /**
- * What members say to each other, and how each message becomes a positional array for the wire. Every message
- * carries its sender's term: a lower one than ours is stale, a higher one makes us a follower (Raft §5.1).
+ * The messages between Raft members, and their encoding as arrays. Every message carries its sender's term. A
+ * message with a lower term than ours is stale. A message with a higher term makes us a follower (Raft §5.1).
  */
 
 import type { LogEntry, SnapshotMeta } from './entry.ts'
@@ -31,7 +31,10 @@ export interface VoteRequest {
   readonly term: Term
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
-  /** The leader asked for this election: a live leader is no reason to refuse (Raft thesis §4.2.3). */
+  /**
+   * The leader asked for this election, so voters must not refuse because they have a live leader (Raft
+   * thesis §4.2.3).
+   */
   readonly transfer: boolean
 }
 
@@ -41,13 +44,13 @@ export interface VoteReply {
   readonly granted: boolean
 }
 
-/** AppendEntries (Raft §5.3); without entries a heartbeat. */
+/** AppendEntries (Raft §5.3). A message without entries is a heartbeat. */
 export interface AppendEntries {
   readonly type: 'append-entries'
   readonly term: Term
   /**
-   * Number of the leader's heartbeat round, echoed: a reply proves that the sender followed in or after that
-   * round.
+   * Number of the leader's heartbeat round. The reply echoes it, which proves that the follower still
+   * accepted this leader after the round began.
    */
   readonly round: number
   readonly prevIndex: LogIndex
@@ -57,22 +60,22 @@ export interface AppendEntries {
 }
 
 /**
- * Where a follower's log disagrees with `prevIndex`, so that the leader backs up one term a round (Raft §5.3,
- * end).
+ * The follower's log disagrees with the leader's at `prevIndex`. The fields let the leader go back a whole
+ * term per round trip (Raft §5.3, end).
  */
 export interface Conflict {
   readonly type: 'conflict'
   /** The `prevIndex` that did not match. */
   readonly prevIndex: LogIndex
-  /** Term of the follower's entry there, `null` where its log is too short. */
+  /** Term of the follower's entry at `prevIndex`, or `null` if its log is too short. */
   readonly xTerm: Term | null
-  /** First index of that term in the follower's log, `null` where its log is too short. */
+  /** First index of `xTerm` in the follower's log, or `null` if its log is too short. */
   readonly xIndex: LogIndex | null
   /** The follower's last index. */
   readonly xLen: LogIndex
 }
 
-/** Up to `index` the follower's log is the leader's, and on the follower's disk. */
+/** The follower's log equals the leader's up to `index`, and is durable up to there. */
 export interface Matched {
   readonly type: 'matched'
   readonly index: LogIndex
@@ -91,10 +94,13 @@ export interface SnapshotChunk {
   readonly term: Term
   /** Heartbeat round, as in `append-entries`. */
   readonly round: number
-  /** Number of this chunk in the leader's term; the leader takes only the reply to the latest. */
+  /**
+   * Serial number of this chunk within the leader's term. The leader accepts only the reply to its latest
+   * chunk.
+   */
   readonly serial: number
   readonly meta: SnapshotMeta
-  /** The members of the ensemble at `meta`; null: those that the receiver was started with. */
+  /** The members of the ensemble at `meta`. Null means the members that the receiver was started with. */
   readonly membership: Membership | null
   readonly offset: number
   readonly bytes: Uint8Array
@@ -108,9 +114,9 @@ export interface SnapshotReply {
   readonly serial: number
   /** `meta.lastIndex` of the chunk. */
   readonly lastIndex: LogIndex
-  /** The follower durably holds all up to `lastIndex`. */
+  /** Whether the follower durably holds everything up to `lastIndex`. */
   readonly installed: boolean
-  /** Otherwise: where the next chunk must begin. 0 asks to start over. */
+  /** If not `installed`: the offset at which the next chunk must begin. 0 restarts the transfer. */
   readonly nextOffset: number
 }
 
@@ -119,8 +125,8 @@ export interface ReadIndexRequest {
   readonly type: 'read-index-request'
   readonly term: Term
   /**
-   * Random number of the asker's process incarnation: an ancient reply must not answer a batch of a later
-   * incarnation.
+   * A random number that identifies this run of the sender's process. After a restart, it keeps an old reply
+   * from being matched with a new batch.
    */
   readonly incarnation: number
   readonly batch: number
@@ -131,7 +137,7 @@ export interface ReadIndexReply {
   readonly term: Term
   readonly incarnation: number
   readonly batch: number
-  /** `null`: not the leader, or too many reads wait there. */
+  /** The read index, or `null` if the sender is not the leader or has too many pending reads. */
   readonly index: LogIndex | null
 }
 
@@ -155,20 +161,22 @@ export type RaftMessage =
   | TimeoutNow
 export type RaftMessageType = RaftMessage['type']
 
-/** One position of an array. `unpack` gives `undefined` for garbage. */
+/**
+ * Encodes and decodes one element of a message's array. `unpack` returns `undefined` for an invalid value.
+ */
 interface Field<Value> {
   pack(value: Value): unknown
   unpack(raw: unknown): Value | undefined
 }
 
 /**
- * Code first, then the fields in the order of their keys: a new field of a message does not compile until it
- * is here.
+ * The wire layout of a message: its code, then its fields in the order of these keys. A new field of a
+ * message does not compile until it is listed here.
  */
 interface Shape<Message> {
   readonly code: number
   readonly fields: { readonly [Name in Exclude<keyof Message, 'type'>]: Field<Message[Name]> }
-  /** Checks what no single field can check. */
+  /** Checks conditions that involve several fields. */
   readonly valid?: (message: Message) => boolean
 }
 
@@ -235,7 +243,7 @@ const outcome: Field<Matched | Conflict> = {
   },
 }
 
-/** Flat: term, index, command, term, index, command, ... */
+/** Encodes entries as one flat array: term, index, command, term, index, command, ... */
 const entries: Field<readonly LogEntry[]> = {
   pack: (value) => value.flatMap((entry): unknown[] => [entry.term, entry.index, entry.command]),
   unpack(raw) {
@@ -278,7 +286,8 @@ const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, {
 }
 
 /**
- * Entries must follow `prevIndex` without a gap, in terms that never decrease and never pass the leader's.
+ * Checks that the entries follow `prevIndex` without a gap, and that their terms never decrease and never
+ * exceed the leader's term.
  */
 function continuesLog(message: AppendEntries): boolean {
   let previous: { readonly term: Term; readonly index: LogIndex } = {
@@ -317,8 +326,8 @@ for (const [type, shape] of Object.entries(SHAPES)) {
 }
 
 /**
- * The message as `[code, ...fields]`: numbers, booleans, nulls, bytes and arrays of them. Shares the bytes,
- * copies none.
+ * Encodes a message as `[code, ...fields]`, which holds only numbers, booleans, nulls, bytes and arrays of
+ * them. Byte arrays are shared, not copied.
  */
 export function toWire(message: RaftMessage): unknown[] {
   const shape = BY_TYPE.get(message.type)
@@ -328,8 +337,8 @@ export function toWire(message: RaftMessage): unknown[] {
 }
 
 /**
- * The message that `toWire` made into this array, or `null` for anything else. Shares the bytes, copies none.
- * Items after the known fields are skipped: a newer release has added them, and they are safe to ignore.
+ * Decodes an array from `toWire`, or returns `null` if it is invalid. Byte arrays are shared, not copied.
+ * Elements after the known fields come from a newer release, and are safe to ignore.
  */
 export function fromWire(array: unknown): RaftMessage | null {
   if (!Array.isArray(array)) return null

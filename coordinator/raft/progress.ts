@@ -4,36 +4,38 @@ import type { SnapshotMeta } from './entry.ts'
 import type { LogIndex } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
 
-/** A snapshot on its way to a follower, one chunk at a time. */
+/** The state of a snapshot that is being sent to a follower, one chunk at a time. */
 export interface SnapshotTransfer {
-  /** `null` until the runtime has said which snapshot it reads. */
+  /** The snapshot being sent, or `null` until the runtime has returned its first chunk. */
   meta: SnapshotMeta | null
   /** Offset of the chunk that is being read, or is not answered yet. */
   offset: number
-  /** The runtime has been asked for that chunk. Otherwise it has been sent. */
+  /** True while the runtime reads the current chunk. False once the chunk has been sent. */
   reading: boolean
   serial: number
   ticks: number
 }
 
 type ReplicationMode =
-  /** Nobody knows yet where the logs agree: one AppendEntries at a time. */
+  /** The leader does not know yet where the logs agree, so it sends one AppendEntries at a time. */
   | { readonly type: 'probing'; awaitingReply: boolean }
-  /** Logs agree at `match`: everything up to `next - 1` is on its way, optimistically. */
+  /**
+   * The logs agree at `match`. The leader has sent everything up to `next - 1` without waiting for replies.
+   */
   | { readonly type: 'pipelining' }
-  /** The entries that it lacks have been compacted away. */
+  /** The follower needs entries that have been compacted, so the leader sends a snapshot. */
   | { readonly type: 'snapshot'; readonly transfer: SnapshotTransfer }
 
 export interface Progress {
-  /** Known to be equal to our log, and durable there. */
+  /** Highest index up to which the follower's log is known to equal ours and to be durable. */
   match: LogIndex
   /** The next entry to send. Always above `match`. */
   next: LogIndex
   /** The highest commit index sent. */
   sentCommit: LogIndex
-  /** The highest heartbeat round that it has answered. */
+  /** The highest heartbeat round that the follower has answered. */
   round: number
-  /** The follower was heard since the last check of the quorum. */
+  /** Whether the follower has replied since the last check-quorum. */
   heard: boolean
   mode: ReplicationMode
 }
@@ -44,7 +46,7 @@ export function newProgress(last: LogIndex): Progress {
     next: asLogIndex(last + 1),
     sentCommit: NO_INDEX,
     round: 0,
-    heard: true, // a new leader gets a full interval before it counts who is there
+    heard: true, // so that a new leader passes its first check-quorum
     mode: { type: 'probing', awaitingReply: false },
   }
 }

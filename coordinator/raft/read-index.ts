@@ -34,8 +34,8 @@ const pendingAt = ({ reads }: Leader): number =>
   reads.waiting.length + (reads.confirming?.requests.length ?? 0)
 
 /**
- * Handles a batch of a follower's reads. A lower term does not matter: the reads began before now all the
- * same.
+ * Handles a batch of a follower's reads. A request with an older term is also served: its reads began before
+ * now, so the current read index is safe for them.
  */
 export function onReadIndexRequest(
   raft: Raft,
@@ -59,19 +59,20 @@ export function onReadIndexRequest(
 }
 
 /**
- * Runs at the leader at the end of every step: answers what a quorum has confirmed, and begins the next
- * round.
+ * Runs at the leader at the end of every step. Answers the reads that a quorum has confirmed, and starts the
+ * next heartbeat round.
  */
 export function serveReads(raft: Raft, leader: Leader, out: RaftOutbox): void {
   answerConfirmed(raft, leader, out)
   const { reads } = leader
   if (reads.confirming !== null || reads.waiting.length === 0) return
-  // Before its first own commit a leader does not know how far its predecessors committed (Raft §8).
+  // Until it has committed an entry of its own term, a leader does not know how far earlier leaders committed
+  // (Raft §8).
   if (raft.commit < leader.noopIndex) return
   sendHeartbeats(raft, leader, out)
   reads.confirming = { round: leader.round, index: raft.commit, requests: reads.waiting }
   reads.waiting = []
-  answerConfirmed(raft, leader, out) // alone, we are a quorum
+  answerConfirmed(raft, leader, out) // a single voter is a quorum by itself
 }
 
 function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
@@ -92,18 +93,21 @@ function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutb
   out.send(request.from, { type: 'read-index-reply', term: raft.term, incarnation, batch, index }, NO_WRITE)
 }
 
-/** A leader that resigns can confirm nothing. Followers that asked hear of the next leader. */
+/**
+ * Refuses the local reads of a leader that steps down. Followers refuse their forwarded reads themselves when
+ * they learn of the next leader.
+ */
 export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
     if (request.type === 'local') out.readRefused(request.id)
   }
 }
 
-/** Follower: the leader's answer to our batch. */
+/** Runs at a follower: handles the leader's answer to our batch of reads. */
 export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexReply, out: RaftOutbox): void {
   const { reads } = raft
   if (reads.asked === null || reads.asked.leader !== from) return
-  // Late, or from an earlier incarnation of ours
+  // Ignore a reply to an earlier batch, or to a batch from before our restart.
   if (reply.incarnation !== reads.incarnation || reply.batch !== reads.batch) return
   const { ids } = reads.asked
   reads.asked = null
@@ -112,8 +116,8 @@ export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexRep
 }
 
 /**
- * Runs at every other member at the end of each step: serves the reads whose index was reached, gives up on a
- * lost leader, and sends the next batch.
+ * Runs at the end of every step, for the reads that a follower forwards. Serves the reads whose index is
+ * committed, refuses those that were sent to a former leader, and sends the next batch.
  */
 export function forwardReads(raft: Raft, out: RaftOutbox): void {
   const { reads } = raft
@@ -140,8 +144,8 @@ function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
 }
 
 /**
- * Runs at a follower at each tick: asks again for reads that may have got lost, and gives up those that take
- * too long.
+ * Runs at a follower on each tick. Resends a batch that may have been lost, and refuses reads that have timed
+ * out.
  */
 export function onForwardedReadsTick(raft: Raft, out: RaftOutbox): void {
   const { reads, limits } = raft

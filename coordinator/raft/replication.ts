@@ -1,7 +1,7 @@
 /**
- * The leader's side of log replication (Raft §5.3): batches, an optimistic pipeline, backing up after a
- * conflict, and the commit rule (§5.4.2). Knows nothing of elections, and of snapshots only when one is
- * needed.
+ * The leader's side of log replication (Raft §5.3): batching, pipelining, going back after a conflict, and
+ * the commit rule (§5.4.2). This file knows nothing of elections. It only starts a snapshot transfer when a
+ * follower needs one.
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { LogEntry } from './entry.ts'
@@ -58,7 +58,7 @@ export function replicateToAll(raft: Raft, leader: Leader, out: RaftOutbox): voi
   for (const to of leader.progress.keys()) replicateTo(raft, leader, to, out)
 }
 
-/** Sends all that the follower may have now, and a commit index that it has not heard. */
+/** Sends a follower as many entries as the limits allow, and the commit index if it has advanced. */
 export function replicateTo(raft: Raft, leader: Leader, to: MemberId, out: RaftOutbox): void {
   const progress = leader.progress.get(to)
   if (progress === undefined || progress.mode.type === 'snapshot') return
@@ -77,7 +77,7 @@ export function replicateTo(raft: Raft, leader: Leader, to: MemberId, out: RaftO
   if (progress.sentCommit < raft.commit) sendAppend(raft, leader, to, progress, [], out)
 }
 
-/** How large the next batch may be, or `null` where nothing is left to send or the pipeline is full. */
+/** Returns the size limit of the next batch, or `null` if nothing is left to send or the pipeline is full. */
 function roomInPipeline(raft: Raft, progress: Progress): { entriesMax: number; bytesMax: number } | null {
   if (progress.next > raft.log.last) return null
   const { inflightEntriesMax, inflightBytesMax, batchEntriesMax, batchBytesMax } = raft.limits
@@ -95,8 +95,8 @@ function sendAppend(
   entries: readonly LogEntry[],
   out: RaftOutbox,
 ): void {
-  // The follower's log is taken to reach to `next - 1`; while it needs a snapshot, no further back than we
-  // can name a term.
+  // We assume that the follower's log ends at `next - 1`. If that entry is compacted, use `base` instead: it
+  // is the oldest index whose term we know.
   const prevIndex = asLogIndex(Math.max(progress.next - 1, raft.log.base.lastIndex))
   const prevTerm = raft.log.termAt(prevIndex) ?? NO_TERM
   const { term, commit } = raft
@@ -115,8 +115,8 @@ export function onHeartbeatTick(raft: Raft, leader: Leader, out: RaftOutbox): vo
 }
 
 /**
- * Begins a new round. A heartbeat names `next - 1`, so its answer also tells whether everything sent before
- * arrived: what was lost is found here, where no later entry would show it.
+ * Starts a new heartbeat round. A heartbeat has `prevIndex = next - 1`, so its reply shows whether all
+ * earlier entries arrived. This detects lost entries even when no new entry follows them.
  */
 export function sendHeartbeats(raft: Raft, leader: Leader, out: RaftOutbox): void {
   leader.heartbeatElapsed = 0
@@ -137,9 +137,9 @@ export function onAppendReply(
   const progress = leader.progress.get(from)
   if (progress === undefined) return // it is no longer a member
   const { outcome } = reply
-  // This is the first answer to a newer round, so it is not an old one that came late. Yet the follower's log
-  // is shorter than what it once held durably: its disk was replaced, and it begins anew. What it helped to
-  // commit stays committed.
+  // This is the first reply to a newer round, so it is not a delayed one. Yet the follower's log is shorter
+  // than what it has acknowledged. So its disk was replaced, and we must send the entries again. Entries that
+  // were committed with its help stay committed.
   if (outcome.type === 'conflict' && reply.round > progress.round && outcome.xLen < progress.match)
     progress.match = outcome.xLen
   heardFrom(progress, reply.round)
@@ -181,27 +181,28 @@ export function onMatched(
 function onConflict(raft: Raft, leader: Leader, from: MemberId, conflict: Conflict, out: RaftOutbox): void {
   const progress = leader.progress.get(from)
   if (progress === undefined || progress.mode.type === 'snapshot') return
-  // Late: the follower has matched that place since, or we have backed up beyond it already.
+  // Ignore a stale conflict: the follower has since matched that index, or we have already gone back beyond
+  // it.
   if (conflict.prevIndex <= progress.match || conflict.prevIndex >= progress.next) return
   if (progress.mode.type === 'probing' && conflict.prevIndex !== progress.next - 1) return
   becomeProbing(progress, Math.min(nextAfterConflict(raft.log, conflict), conflict.prevIndex))
   replicateTo(raft, leader, from, out)
 }
 
-/** Where to try next, one term further back (Raft §5.3, end). */
+/** Returns the index to try after a conflict. It skips back a whole term at a time (Raft §5.3, end). */
 export function nextAfterConflict(log: RaftLog, conflict: Conflict): number {
-  // The follower's log is too short: go on where it ends.
+  // The follower's log is too short: continue at its end.
   if (conflict.xTerm === null || conflict.xIndex === null) return conflict.xLen + 1
-  // We have that term: its entries may agree up to our last one. We lack it: skip all that the follower has
-  // of it.
+  // If we have entries of the conflicting term, the logs may agree up to the last of them. Otherwise skip all
+  // of the follower's entries of that term.
   const lastOfTerm = log.lastOfTerm(conflict.xTerm)
   return lastOfTerm === null ? conflict.xIndex : lastOfTerm + 1
 }
 
 /**
- * Commits what a quorum durably holds, ourselves included. Counting commits only an entry of our own term,
- * and with it all entries before it. An older entry on a majority can still be overwritten (Raft §5.4.2,
- * Figure 8).
+ * Commits the entries that are durable on a quorum, which may include us. Only an entry of our own term is
+ * committed by counting copies, and it commits all entries before it. An entry of an older term can still be
+ * overwritten even if a majority has it (Raft §5.4.2, Figure 8).
  */
 export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void {
   const { durableLast } = raft.writes
@@ -214,7 +215,7 @@ export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void
   // Rule: commits-older-terms
   if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
-  replicateToAll(raft, leader, out) // tells the followers at once: their clients wait for it, too
+  replicateToAll(raft, leader, out) // send the new commit index at once: the followers' clients wait for it
 }
 
 function beginSnapshot(raft: Raft, to: MemberId, progress: Progress, out: RaftOutbox): void {

@@ -1,6 +1,7 @@
 /**
- * Log compaction and InstallSnapshot (Raft §7). The leader sends one chunk at a time to each follower that
- * needs entries which are gone; the bytes come from the runtime, so that a snapshot is never whole in memory.
+ * Log compaction and InstallSnapshot (Raft §7). If a follower needs entries that have been compacted, the
+ * leader sends it the snapshot, one chunk at a time. The runtime reads each chunk, so the whole snapshot is
+ * never in memory.
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { SnapshotMeta } from './entry.ts'
@@ -15,13 +16,10 @@ import { heardFrom, onMatched } from './replication.ts'
 import type { IncomingSnapshot, Leader, Raft } from './state.ts'
 import { adoptMemberships, afterAllWrites, commitUpTo } from './state.ts'
 
-/**
- * The state machine can restart from `meta`: entries that it covers may go, except a few for followers that
- * lag a little.
- */
+/** Deletes the entries that the new snapshot `meta` covers, except a few for followers that lag a little. */
 export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
   const { log, limits } = raft
-  if (meta.lastIndex <= log.snapshot.lastIndex) return // a newer one came from the leader meanwhile
+  if (meta.lastIndex <= log.snapshot.lastIndex) return // a newer snapshot came from the leader meanwhile
   invariant(
     'StateMachineSafety',
     meta.lastIndex <= raft.commit && log.termAt(meta.lastIndex) === meta.lastTerm,
@@ -31,7 +29,7 @@ export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
   log.compact(log.retainedFrom(meta.lastIndex, room), meta)
 }
 
-/** Runs at the leader: reads a chunk again that got lost on the way, there or back. */
+/** Runs at the leader on each tick. Resends a chunk if the chunk or its reply seems to be lost. */
 export function onSnapshotTick(raft: Raft, leader: Leader, out: RaftOutbox): void {
   for (const [to, progress] of leader.progress) {
     if (progress.mode.type !== 'snapshot') continue
@@ -48,14 +46,17 @@ function readChunk(raft: Raft, to: MemberId, transfer: SnapshotTransfer, out: Ra
   out.readSnapshot(to, { meta, offset, bytesMax: raft.limits.snapshotChunkBytesMax })
 }
 
-/** Leader: the runtime has read a chunk. @throws {RangeError} a chunk larger than was asked for. */
+/**
+ * Runs at the leader: sends a chunk that the runtime has read.
+ * @throws {RangeError} if the chunk is larger than requested.
+ */
 export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart, out: RaftOutbox): void {
   if (raft.role.type !== 'leader') return
   const mode = raft.role.progress.get(to)?.mode
-  if (mode?.type !== 'snapshot' || !mode.transfer.reading) return // answered too late
+  if (mode?.type !== 'snapshot' || !mode.transfer.reading) return // the chunk is no longer needed
   const { transfer } = mode
   const goesOn = transfer.meta?.lastIndex === part.meta.lastIndex && transfer.offset === part.offset
-  // Neither the chunk that we asked for nor the start of a newer snapshot
+  // Ignore a chunk that is neither the requested one nor the start of a newer snapshot.
   if (!goesOn && part.offset !== 0) return
   if (part.bytes.length > raft.limits.snapshotChunkBytesMax) {
     throw new RangeError(
@@ -89,7 +90,10 @@ export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart
   out.send(to, chunk, NO_WRITE)
 }
 
-/** Leader: the follower has taken a chunk, or says where it would go on. */
+/**
+ * Runs at the leader: handles the reply to a chunk. The follower has installed the snapshot, or names the
+ * next offset that it needs.
+ */
 export function onSnapshotReply(
   raft: Raft,
   leader: Leader,
@@ -103,19 +107,20 @@ export function onSnapshotReply(
   if (reply.installed) {
     const ends =
       progress.mode.type === 'snapshot' && (progress.mode.transfer.meta?.lastIndex ?? 0) <= reply.lastIndex
-    // If that snapshot is compacted away by now, the next one begins.
+    // If the entries after that snapshot have been compacted meanwhile, another transfer will start.
     if (ends) becomeProbing(progress, reply.lastIndex + 1)
     return onMatched(raft, leader, from, reply.lastIndex, out)
   }
   if (progress.mode.type !== 'snapshot') return
   const { transfer } = progress.mode
-  // Only the reply to the latest chunk moves us: else each repeated one would start another copy of the rest.
+  // Act only on the reply to the latest chunk. Otherwise each duplicate reply would send the rest of the
+  // snapshot once more.
   if (transfer.reading || reply.serial !== transfer.serial) return
   transfer.offset = reply.nextOffset
   readChunk(raft, from, transfer, out)
 }
 
-/** Follower: takes the next chunk; a late, repeated or ancient one changes nothing. */
+/** Runs at a follower: stores the next chunk. A delayed or duplicate chunk changes nothing. */
 export function onSnapshotChunk(raft: Raft, from: MemberId, chunk: SnapshotChunk, out: RaftOutbox): void {
   const { meta, round, serial } = chunk
   const installed = takeChunk(raft, chunk, out)
@@ -129,12 +134,13 @@ export function onSnapshotChunk(raft: Raft, from: MemberId, chunk: SnapshotChunk
   )
 }
 
-/** Whether we hold all that this snapshot covers. */
+/** Stores a chunk if it is needed. Returns whether we now hold everything that the snapshot covers. */
 function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   const { meta, offset, bytes, done } = chunk
   if (meta.lastIndex <= raft.commit) return true
   if (raft.log.termAt(meta.lastIndex) === meta.lastTerm) {
-    // Our log has its last entry, hence all before it, and all of that was committed (Raft §7, rule 6).
+    // Our log already has the snapshot's last entry, and so all entries before it. All of them are committed
+    // (Raft §7, rule 6).
     raft.incoming = null
     commitUpTo(raft, meta.lastIndex, out)
     return true
@@ -150,7 +156,7 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   raft.incoming = null
   raft.log.reset(meta)
   adoptMemberships(raft, [chunk.membership ?? newestOf(raft.memberships)])
-  raft.staleLogFrom = null // the installation drops that, too
+  raft.staleLogFrom = null // installing the snapshot also deletes the stale log
   raft.commit = meta.lastIndex
   out.installSnapshot({ meta, offset, bytes, done }, raft.writes.replaced(meta.lastIndex))
   return true
@@ -168,8 +174,8 @@ function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
 }
 
 /**
- * Within one term only a newer snapshot replaces the one that is arriving: the first chunk of an older one is
- * late.
+ * Whether the snapshot `meta` replaces the one being received. Within one term only a newer snapshot does:
+ * the first chunk of an older one is a delayed message.
  */
 function supersedes({ incoming, term }: Raft, meta: SnapshotMeta): boolean {
   return incoming === null || incoming.term < term || incoming.meta.lastIndex < meta.lastIndex

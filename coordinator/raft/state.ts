@@ -16,9 +16,9 @@ export interface Raft {
   readonly self: MemberId
   readonly limits: RaftLimits
   readonly rng: Rng
-  /** Sorted; those of the newest configuration in the log. */
+  /** The voters of the newest configuration in the log, sorted. */
   voters: readonly MemberId[]
-  /** The configurations that the log and what is before it have brought, oldest first. */
+  /** The recent configurations, from the snapshot and from the log, oldest first. */
   memberships: readonly Membership[]
 
   // Persistent (Raft, Figure 2). Changed only together with a `persist`.
@@ -29,18 +29,21 @@ export interface Raft {
   // Volatile.
   readonly writes: WriteLedger
   /**
-   * First index of a stored log that a snapshot had replaced before a crash. The next entry that is written
-   * drops that log.
+   * First index of an obsolete log on disk, which a snapshot replaced just before a crash. The next write of
+   * an entry deletes that log.
    */
   staleLogFrom: LogIndex | null
   /** Everything up to here is committed, and was given to the state machine. */
   commit: LogIndex
   role: Role
-  /** The leader of this term, once it was heard. */
+  /** The leader of this term, or null if we do not know it. */
   leader: MemberId | null
-  /** Ticks since the leader was heard, a vote was given or an election began. */
+  /** Ticks since we last received a message from the leader, granted a vote or started an election. */
   electionElapsed: number
-  /** Drawn anew for each wait, so that split votes are rare (Raft §5.2). */
+  /**
+   * The election timeout in ticks. It is chosen at random each time, so that split votes are rare (Raft
+   * §5.2).
+   */
   electionTimeout: number
   incoming: IncomingSnapshot | null
   readonly reads: ForwardedReads
@@ -55,11 +58,13 @@ export type Role =
 export interface Leader {
   readonly type: 'leader'
   /**
-   * Progress of every other member, learners included. Members that leave stay here until that is committed.
+   * Replication progress of every other member, learners included. A removed member stays here until its
+   * removal is committed.
    */
   readonly progress: Map<MemberId, Progress>
   /**
-   * The no-op of this term. Once it is committed, so is everything that earlier leaders committed (Raft §8).
+   * Index of this term's no-op. Once it is committed, our commit index covers everything that earlier leaders
+   * committed (Raft §8).
    */
   readonly noopIndex: LogIndex
   round: number
@@ -70,7 +75,10 @@ export interface Leader {
   readonly reads: LeaderReads
 }
 
-/** A read index was asked for by this member's own client, or by a follower for a batch of its clients. */
+/**
+ * A request for a read index: from a client of this member, or from a follower for a batch of its clients'
+ * reads.
+ */
 export type ReadRequest =
   | { readonly type: 'local'; readonly id: ReadId }
   | {
@@ -82,8 +90,8 @@ export type ReadRequest =
 
 interface LeaderReads {
   /**
-   * These share the next round. Joining the one in flight would not be linearizable: it may have been
-   * answered already.
+   * Reads that wait for the next heartbeat round. They cannot join the round in flight: followers may have
+   * answered it before these reads began, so the reads would not be linearizable.
    */
   waiting: ReadRequest[]
   confirming: {
@@ -99,7 +107,7 @@ interface ForwardedReads {
   batch: number
   waiting: ReadId[]
   asked: { readonly leader: MemberId; readonly ids: readonly ReadId[]; ticks: number } | null
-  /** Answered; to be served once `index` is committed here. */
+  /** Batches that the leader has answered. Each is served once its `index` is committed on this member. */
   answered: { readonly index: LogIndex; readonly ids: readonly ReadId[]; ticks: number }[]
 }
 
@@ -113,11 +121,11 @@ export interface IncomingSnapshot {
 interface RaftOptions {
   readonly self: MemberId
   /**
-   * Voters of a new ensemble. Empty: this member joins one. They count until an entry or the snapshot says
-   * otherwise.
+   * The voters of a new ensemble, or empty if this member joins an existing one. A configuration in the log
+   * or in the snapshot overrides this list.
    */
   readonly voters: readonly MemberId[]
-  /** The configuration that the snapshot brings. */
+  /** The configuration stored with the snapshot. */
   readonly membership?: Membership | null
   readonly hardState: HardState
   /** The entries as read from disk. Those that the snapshot covers are skipped. */
@@ -128,16 +136,16 @@ interface RaftOptions {
   readonly limits: RaftLimits
 }
 
-/** A member that starts from scratch. */
+/** The hard state of a member that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
 export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_INDEX, lastTerm: asTerm(0) }
 
 /**
- * A member as it starts, or restarts: a follower that knows only what its disk held. The state machine must
- * be at `snapshot.lastIndex`; later entries reach it again by `commit`. What is on disk may be older or
- * longer than the snapshot in every way that a crash leaves it.
+ * Creates a member at startup or after a restart: a follower that knows only what was on its disk. The state
+ * machine must be at `snapshot.lastIndex`. It receives later entries again through `commit`. The entries on
+ * disk may overlap the snapshot, or be older than it, in any way that a crash can cause.
  *
- * @throws {RangeError} limits that contradict each other, or a member named twice.
+ * @throws {RangeError} if the limits contradict each other, or a member is named twice.
  */
 export function createRaft(options: RaftOptions): Raft {
   const { self, voters, hardState, snapshot, rng, limits } = options
@@ -194,7 +202,10 @@ export function reachedByQuorum(raft: Raft, reached: (voter: MemberId) => number
   return values[quorumOf(raft) - 1] ?? 0
 }
 
-/** Writes term and vote to the disk before any message that promises them (Raft, Figure 2). */
+/**
+ * Writes the term and the vote to disk. Messages that depend on them must wait for this write (Raft, Figure
+ * 2).
+ */
 export function setHardState(raft: Raft, hardState: HardState, out: RaftOutbox): WriteId {
   raft.term = hardState.term
   raft.votedFor = hardState.votedFor
@@ -204,8 +215,8 @@ export function setHardState(raft: Raft, hardState: HardState, out: RaftOutbox):
 }
 
 /**
- * Appends entries to the log in memory and on the disk. Where old entries have to go first, `truncateFrom` is
- * the first of them.
+ * Appends entries to the log in memory and on disk. If old entries must be deleted from disk first,
+ * `truncateFrom` is the index of the first of them.
  */
 export function appendToLog(
   raft: Raft,
@@ -230,7 +241,10 @@ export function truncateLog(raft: Raft, from: LogIndex): void {
   adoptMemberships(raft, truncatedFrom(raft.memberships, from))
 }
 
-/** A configuration counts from the moment when it is in the log. */
+/**
+ * Switches to the newest configuration. A configuration is used as soon as it is in the log, committed or
+ * not.
+ */
 export function adoptMemberships(raft: Raft, memberships: readonly Membership[]): void {
   if (memberships === raft.memberships) return
   raft.memberships = memberships
@@ -241,7 +255,7 @@ export function adoptMemberships(raft: Raft, memberships: readonly Membership[])
   }
 }
 
-/** Gives the state machine all that is newly committed. */
+/** Advances the commit index, and passes the newly committed entries to the state machine. */
 export function commitUpTo(raft: Raft, index: LogIndex, out: RaftOutbox): void {
   if (index <= raft.commit) return
   const entries = raft.log.slice(asLogIndex(raft.commit + 1), index)
@@ -250,7 +264,8 @@ export function commitUpTo(raft: Raft, index: LogIndex, out: RaftOutbox): void {
 }
 
 /**
- * The write that a message must wait for if it promises our state: the newest one that is not durable yet.
+ * Returns the newest write that is not durable yet, or 0. A message that depends on our persistent state must
+ * wait for this write.
  */
 export const afterAllWrites = (raft: Raft): WriteId => raft.writes.lastPending ?? asWriteId(0)
 

@@ -42,7 +42,9 @@ import type { Raft } from './state.ts'
 import { afterAllWrites } from './state.ts'
 import { continueTransfer, onTransferLeadership, onTransferTick } from './transfer.ts'
 
-/** Applies one event. Same state and event, same effects. Mutates `raft` and `out`, nothing else. */
+/**
+ * Applies one event. The same state and event always give the same effects. Mutates only `raft` and `out`.
+ */
 export function step(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
   const { term, leader } = raft
   const role = raft.role.type
@@ -85,7 +87,7 @@ function onTick(raft: Raft, out: RaftOutbox): void {
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
   const leader = raft.role
   checkQuorum(raft, leader, out)
-  if (raft.role !== leader) return // it resigned
+  if (raft.role !== leader) return // the leader has stepped down
   onTransferTick(raft, leader)
   onSnapshotTick(raft, leader, out)
   onHeartbeatTick(raft, leader, out)
@@ -100,14 +102,14 @@ function onDurable(raft: Raft, write: WriteId, out: RaftOutbox): void {
 function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   // A pre-vote asks about a term that may never come, so it changes nobody's term (thesis §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
-  // The answer does not depend on the voter's term, which may be far behind: a new member learns ours from
-  // the vote itself.
+  // A pre-vote reply is valid even if the voter's term is far behind ours. A new member learns our term only
+  // from the real vote request.
   if (message.type === 'pre-vote-reply' && message.term < raft.term)
     return onPreVoteReply(raft, from, message, out)
   if (message.term < raft.term) return onStaleMessage(raft, from, message, out)
   if (message.term > raft.term) {
-    // While the leader lives, a candidate is a member that cannot hear it. It gets no answer, and so disturbs
-    // nobody (thesis §4.2.3).
+    // While our leader is alive, a candidate must be a member that cannot reach the leader. Ignore its
+    // request, so that it cannot disrupt the ensemble (thesis §4.2.3).
     if (message.type === 'vote-request' && !message.transfer && hasLiveLeader(raft)) return
     becomeFollower(raft, message.term, null, out)
   }
@@ -145,7 +147,7 @@ function onCurrentMessage(raft: Raft, from: MemberId, message: RaftMessage, out:
   }
 }
 
-/** A member that replicates in our term was elected in it. */
+/** Accepts `from` as the leader. Only the elected leader sends entries or snapshots in our term. */
 function followLeader(raft: Raft, from: MemberId, out: RaftOutbox): void {
   const only = raft.role.type !== 'leader' && (raft.leader === null || raft.leader === from)
   invariant(
@@ -164,14 +166,15 @@ function onFollowerReply(
   reply: AppendReply | SnapshotReply,
   out: RaftOutbox,
 ): void {
-  if (raft.role.type !== 'leader') return // it came after we resigned
+  if (raft.role.type !== 'leader') return // the reply came after we stepped down
   if (reply.type === 'append-reply') onAppendReply(raft, raft.role, from, reply, out)
   else onSnapshotReply(raft, raft.role, from, reply, out)
   continueTransfer(raft, raft.role, from, out)
 }
 
 /**
- * A message of an older term changes nothing here. A sender that acts on its term is told ours (Raft §5.1).
+ * Handles a message of an older term, which changes no state here. A stale candidate or leader gets a reply
+ * with our term (Raft §5.1).
  */
 function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   switch (message.type) {
@@ -180,16 +183,17 @@ function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: R
     case 'append-entries':
     case 'snapshot-chunk':
       return deposeStaleLeader(raft, from, message, out)
-    case 'read-index-request': // its reads began before now, whatever its term
+    case 'read-index-request': // safe in any term, because its reads began before now
       return onReadIndexRequest(raft, from, message, out)
     default:
-      return // replies to what we asked in an earlier term, an election that is over
+      return // replies from an earlier term, or messages of a finished election
   }
 }
 
 /**
- * The answer carries our term as its own, and no round, serial or index of the old one. The sender may win an
- * election in our term and then receive this answer again: it must not read as an answer to its new rounds.
+ * Sends our term to a stale leader, so that it steps down. The reply must not echo the request's round,
+ * serial or index. The stale leader may win an election in our term and then receive a duplicate of this
+ * reply. It must not mistake that duplicate for a reply to its new rounds.
  */
 function deposeStaleLeader(
   raft: Raft,

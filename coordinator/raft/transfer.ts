@@ -6,10 +6,12 @@ import { NO_WRITE } from './ids.ts'
 import { replicateTo } from './replication.ts'
 import type { Leader, Raft } from './state.ts'
 
-/** From now on proposals are rejected, so that the target can catch up. A second wish replaces the first. */
+/**
+ * Starts a leadership transfer. From now on proposals are rejected, so that the target can catch up. A second
+ * request replaces the first.
+ */
 export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox): void {
-  // A transfer has no effect at a follower, nor if it goes to the leader itself, to a stranger or to a
-  // learner.
+  // Ignore the request at a follower, or if the target is the leader itself, an unknown member or a learner.
   if (raft.role.type !== 'leader' || to === raft.self || !raft.voters.includes(to)) return
   raft.role.transfer = { to, ticks: 0 }
   replicateTo(raft, raft.role, to, out)
@@ -17,15 +19,15 @@ export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox):
 }
 
 /**
- * Tells the target to start once it holds our whole log. This is repeated after each reply, because the
- * message may have got lost.
+ * Sends `timeout-now` to the target once it has our whole log. This is repeated after each reply, because the
+ * message may have been lost.
  */
 export function continueTransfer(raft: Raft, leader: Leader, from: MemberId, out: RaftOutbox): void {
   if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return
   out.send(from, { type: 'timeout-now', term: raft.term }, NO_WRITE)
 }
 
-/** Gives up a target that does not take over in time. We lead on. */
+/** Aborts the transfer if the target does not take over in time. We stay the leader. */
 export function onTransferTick(raft: Raft, leader: Leader): void {
   if (leader.transfer === null) return
   leader.transfer.ticks += 1

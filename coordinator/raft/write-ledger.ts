@@ -1,7 +1,7 @@
 import type { LogIndex, WriteId } from './ids.ts'
 import { asLogIndex, asWriteId, NO_INDEX, NO_WRITE } from './ids.ts'
 
-/** Which writes are on their way to the disk, and how much of the log would survive a power cut. */
+/** Tracks the pending disk writes, and how much of the log would survive a power cut. */
 export class WriteLedger {
   #issued = NO_WRITE
   #durable = NO_WRITE
@@ -14,12 +14,12 @@ export class WriteLedger {
     this.#durableLast = durableLast
   }
 
-  /** The last entry of the log that is durable, as it stands now. */
+  /** Index of the last durable entry of the current log. */
   get durableLast(): LogIndex {
     return this.#durableLast
   }
 
-  /** The newest write, unless all are durable. */
+  /** The newest write that is not durable yet, or null if all writes are durable. */
   get lastPending(): WriteId | null {
     return this.#issued > this.#durable ? this.#issued : null
   }
@@ -29,7 +29,7 @@ export class WriteLedger {
     return this.#issued
   }
 
-  /** Issues a write after which the log reaches to `last`. */
+  /** Returns the id for a new write that extends the log to index `last`. */
   issueLog(last: LogIndex): WriteId {
     const write = this.issue()
     this.#pending.push({ write, last })
@@ -37,21 +37,28 @@ export class WriteLedger {
   }
 
   /**
-   * A truncated entry is no longer durable, and no older write can make it so: another entry takes its place.
+   * Records that the log was truncated after `last`. Later indexes are no longer durable. Older pending
+   * writes cannot make them durable either, because other entries will replace them.
    */
   truncated(last: LogIndex): void {
     this.#durableLast = asLogIndex(Math.min(this.#durableLast, last))
     for (const pending of this.#pending) pending.last = asLogIndex(Math.min(pending.last, last))
   }
 
-  /** A snapshot replaces the log: nothing counts until its write is durable. */
+  /**
+   * Records that a snapshot replaces the log. No entry counts as durable until the snapshot's write is
+   * durable.
+   */
   replaced(last: LogIndex): WriteId {
     this.#durableLast = NO_INDEX
     this.#pending = []
     return this.issueLog(last)
   }
 
-  /** Stale and repeated reports are harmless. @throws {RangeError} a write that was never issued. */
+  /**
+   * Records that all writes up to `write` are durable. Stale and repeated reports are harmless.
+   * @throws {RangeError} if the write was never issued.
+   */
   onDurable(write: WriteId): void {
     if (write > this.#issued)
       throw new RangeError(`durable: write ${write} was not issued; the last is ${this.#issued}`)
