@@ -1,6 +1,6 @@
 /**
- * ACLs say who may do what with a znode. Here they are stored, shown and checked, as ZooKeeper does it: each
- * znode has its own list, and inherits nothing.
+ * Access control lists (ACLs) say who may do what with a znode. This file stores and checks them as ZooKeeper
+ * does: each znode has its own list, and inherits nothing from its parent.
  */
 import { PERMS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Id } from '../../protocol/zookeeper/records.ts'
@@ -10,7 +10,10 @@ import { isInNetwork, networkOf } from './networks.ts'
 export const OPEN_ACL: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
 export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme: 'world', id: 'anyone' } }]
 
-/** `auth` is missing here: it stands for other identities, and is never stored. `sasl` is not supported. */
+/**
+ * The valid form of an id in each scheme. `auth` is not listed, because it is replaced by other identities
+ * and never stored. `sasl` is not supported.
+ */
 const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
   world: (id) => id === 'anyone',
   digest: (id) => id.split(':').length === 2,
@@ -19,8 +22,9 @@ const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
 }
 
 /**
- * The list as it is stored: `auth` replaced by what the connection has shown to be, exact duplicates dropped,
- * order kept. `null` where it is not well-formed, or `auth` stands for nobody.
+ * Returns an ACL in its stored form: `auth` is replaced by the connection's authenticated identities, exact
+ * duplicates are dropped, and the order is kept. Returns `null` if the ACL is malformed, or uses `auth` on a
+ * connection that has not authenticated.
  */
 export function aclToStore(acl: readonly Acl[], identities: Identities | null): readonly Acl[] | null {
   if (identities === null) return acl.length === 0 ? null : storedAcl(acl)
@@ -41,8 +45,8 @@ export function aclToStore(acl: readonly Acl[], identities: Identities | null): 
 }
 
 /**
- * Stores a list that was found well-formed before. Nearly every node has the same one, which is therefore
- * shared.
+ * Removes duplicates from an ACL that is already validated. Nearly every znode has the open ACL, so they all
+ * share one object.
  */
 export function storedAcl(acl: readonly Acl[]): readonly Acl[] {
   const kept = new Map<string, Acl>()
@@ -56,8 +60,8 @@ function isOpen([first, ...others]: readonly Acl[]): boolean {
 }
 
 /**
- * Whether an entry has one of the wanted bits and names one of the identities. `identities` null: nothing is
- * checked.
+ * Whether the ACL grants any of `perms` to any of the identities. If `identities` is null, everything is
+ * allowed.
  */
 export function isAllowed(acl: readonly Acl[], perms: number, identities: Identities | null): boolean {
   if (acl === OPEN_ACL || identities === null) return true
@@ -74,7 +78,7 @@ function names({ scheme, id }: Id, shown: readonly Id[]): boolean {
   })
 }
 
-/** The list as clients see it who may read a znode and not administer it. */
+/** Hides the password digests in an ACL, for clients that may read a znode but not administer it. */
 export const withoutDigests = (acl: readonly Acl[]): readonly Acl[] =>
   acl.map((entry) => {
     if (entry.id.scheme !== 'digest') return entry

@@ -1,6 +1,6 @@
 /**
- * The replicated state machine: committed entries in, in log order; results, changes and ended sessions out.
- * Knows nothing of connections, watches or time beyond what the entry carries.
+ * The replicated state machine. It applies committed entries in log order, and returns results, changes and
+ * closed sessions. It knows nothing of connections, watches or time, except what the entry contains.
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
@@ -15,8 +15,9 @@ import { applyMulti, applyOp, endSession, setAcl } from './writes.ts'
 export interface ApplyResult {
   readonly zxid: number
   /**
-   * `ignored-duplicate`: this owner's command of that order has been applied before. `ignored-gap`: one
-   * before it is missing, because it got lost on its way to the leader. Neither is answered.
+   * `ignored-duplicate`: the owner's command with this order number was already applied. `ignored-gap`: an
+   * earlier command of the owner was lost before it reached the leader. The client gets no reply in either
+   * case.
    */
   readonly status: 'applied' | 'ignored-duplicate' | 'ignored-gap'
   readonly err: ZkErrorCode
@@ -28,14 +29,15 @@ export interface ApplyResult {
   readonly changes: readonly Change[]
   /** Sessions that ended. */
   readonly closed: readonly bigint[]
-  /** Absent: the entry means nothing for a `reconfig`. */
+  /** Absent if the entry neither starts nor ends a `reconfig`. */
   readonly reconfig?: ReconfigProgress
 }
 
 type Effects = Partial<Omit<ApplyResult, 'zxid'>>
 
 /**
- * Applies one committed entry. `zxid` is its Raft log index. Same tree and entry, same result and tree.
+ * Applies one committed entry. `zxid` is its Raft log index. The same tree and entry always give the same
+ * result and the same new tree.
  *
  * @example
  * const result = apply(tree, entry.index, decodeCommand(entry.bytes))
@@ -113,7 +115,7 @@ function createSession(
 ): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
   let id = sessionIdOf({ member: owner.member, zxid, timeWallMs })
-  while (tree.sessions.has(id)) id++ // the clock was set back
+  while (tree.sessions.has(id)) id++ // ids can collide if the clock was set back
   tree.sessions.set(id, {
     id,
     timeoutMs,
@@ -126,9 +128,9 @@ function createSession(
 }
 
 /**
- * Makes a session id. The upper byte is the server, from 1, so that the id is never 0; then come 40 bits of
- * the time, and 16 of the zxid. The zxid alone would not do: an ensemble that was restored from an old copy
- * uses the same ones again, and two clients would then share a session.
+ * Builds a session id. The top byte is the member's number, from 1, so that the id is never 0. Then come 40
+ * bits of the time and 16 bits of the zxid. The zxid alone is not enough: an ensemble restored from an old
+ * backup reuses zxids, and two clients would then share a session.
  */
 export const sessionIdOf = (from: {
   readonly member: number
@@ -141,12 +143,12 @@ export const sessionIdOf = (from: {
 
 function resumeSession(session: Session, owner: Owner | null, timeoutMs: number): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
-  if (isOwner(session, owner)) return { opened: session.id } // forwarded twice
-  // A connection that lost the session must not get it back: writes that it forwarded long ago could then
-  // take effect after those of the connection that the client uses now.
-  // 1. connection 4 of member 1 resumes S; its forward is slow.  2. The client tries member 2, resumes S,
-  //    writes.
-  // 3. The slow forward of connection 4 is committed at last.
+  if (isOwner(session, owner)) return { opened: session.id } // the command was forwarded twice
+  // An old connection must not get the session back. Its delayed writes could then be applied after the
+  // writes of the client's current connection.
+  // 1. Connection 4 of member 1 resumes session S. The forwarded command is delayed.
+  // 2. The client connects to member 2, resumes S, and writes.
+  // 3. The delayed command of connection 4 is committed.
   const newest = session.newestConnection.get(owner.member) ?? -1
   // Rule: session-taken-back
   if (owner.connection <= newest) return { err: ZK_ERRORS.SessionMoved }

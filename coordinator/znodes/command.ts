@@ -21,7 +21,10 @@ export interface Command {
   readonly timeWallMs: number
   /** The session that the command belongs to; 0n for create-session and noop. */
   readonly session: bigint
-  /** The connection that asks. `null`: the ensemble itself does this (expire-session, reap and noop). */
+  /**
+   * The connection that sent the request, or `null` for a command of the ensemble itself (expire-session,
+   * reap and noop).
+   */
   readonly owner: Owner | null
   /**
    * Position among the writes of this owner: 1, 2, ... A command that is not the next one is ignored, so that
@@ -30,8 +33,8 @@ export interface Command {
    */
   readonly order: number
   /**
-   * What the connection had shown of itself when the request came. ACLs are checked against it. `null`:
-   * nothing is checked, because nobody asks, or because the entry has a format without identities.
+   * The connection's identities when the request arrived. ACLs are checked against them. If `null`, ACLs are
+   * not checked: the command is not a client's request, or the entry has a format without identities.
    */
   readonly identities: Identities | null
   readonly op: CommandOp
@@ -40,14 +43,15 @@ export interface Command {
 export type CommandOp =
   | WriteRequest
   | ({ readonly type: 'create-session' } & RecordOf<typeof TIMEOUT>)
-  /** Moves the session to `owner`, with a timeout negotiated anew. The listener has checked the password. */
+  /** Moves the session to `owner`, with a newly negotiated timeout. The listener has checked the password. */
   | ({ readonly type: 'resume-session' } & RecordOf<typeof TIMEOUT>)
   | { readonly type: 'expire-session' }
   /**
-   * Deletes a container or TTL znode if its time has come. That is checked again when the command is applied.
+   * Deletes a container or TTL znode that has expired. The expiry is checked again when the command is
+   * applied.
    */
   | ({ readonly type: 'reap' } & RecordOf<typeof PATH_RECORD>)
-  /** The leader gives up the `reconfig` that is under way: too few of the wanted members are there. */
+  /** The leader aborts the running `reconfig`, because too few of the requested members are reachable. */
   | { readonly type: 'abandon-reconfig' }
   | { readonly type: 'noop' }
 
@@ -55,7 +59,10 @@ const TIMEOUT = record('Timeout', [['timeoutMs', 'int']])
 
 const clientOp = <N extends WriteOpName>(name: N) => ({ code: OPS[name].code, layout: OPS[name].request })
 
-/** Codes of the operations in the log: those of the protocol, and below -1000 our own. */
+/**
+ * Codes of the operations in the log. Client operations keep ZooKeeper's codes. Our own codes are -1000 and
+ * below.
+ */
 const COMMAND_OPS: { readonly [N in CommandOp['type']]: { readonly code: number; readonly layout: Layout } } =
   {
     create: clientOp('create'),
@@ -112,9 +119,9 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /**
- * Buffers in the result are views of `bytes`.
+ * Decodes a log entry. Buffers in the result are views of `bytes`.
  *
- * @throws {JuteError} these bytes are no command of a format known here.
+ * @throws {JuteError} if the bytes are not a command in a known format.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new JuteReader(bytes)

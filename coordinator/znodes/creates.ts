@@ -20,7 +20,7 @@ interface CreateMode {
 const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
 const TTL_MS_MAX = 2n ** 40n - 1n
 
-/** `null`: the operation does not take these flags, or the TTL is invalid. */
+/** Returns `null` if the operation does not allow these flags, or if the TTL is invalid. */
 function createModeOf(request: CreateRequest): CreateMode | null {
   const { flags } = request
   switch (request.type) {
@@ -28,7 +28,7 @@ function createModeOf(request: CreateRequest): CreateMode | null {
     case 'create2':
       return plainModeOf(flags)
     case 'createContainer':
-      // Some clients leave the flags at 0: the operation itself says what is meant.
+      // Some clients leave the flags at 0, because the operation already asks for a container.
       if (flags !== CREATE_FLAGS.container && flags !== CREATE_FLAGS.persistent) return null
       return { ...ORDINARY, lifetime: 'container' }
     case 'createTTL': {
@@ -44,7 +44,7 @@ function createModeOf(request: CreateRequest): CreateMode | null {
 function plainModeOf(flags: number): CreateMode | null {
   switch (flags) {
     case CREATE_FLAGS.persistent:
-    case CREATE_FLAGS.container: // an ordinary node, as 3.8 makes it; real containers come by createContainer
+    case CREATE_FLAGS.container: // an ordinary znode, as in ZooKeeper 3.8; containers need createContainer
       return ORDINARY
     case CREATE_FLAGS.ephemeral:
       return { ...ORDINARY, ephemeral: true }
@@ -57,7 +57,7 @@ function plainModeOf(flags: number): CreateMode | null {
   }
 }
 
-/** The checks come in ZooKeeper's order: clients see which one failed first. */
+/** Creates a znode. The checks run in ZooKeeper's order, because clients see which check failed first. */
 export function createNode(txn: Transaction, request: CreateRequest): Outcome<Created> {
   const { tree, zxid, timeWallMs, identities } = txn
   const mode = createModeOf(request)
@@ -75,7 +75,7 @@ export function createNode(txn: Transaction, request: CreateRequest): Outcome<Cr
   if (!fitsQuota(tree, path, { count: 1, bytes })) return failed('QuotaExceeded')
 
   const node = newZnode({
-    data: request.data?.slice() ?? null, // the request is a view of its log entry
+    data: request.data?.slice() ?? null, // copy, because the data is a view of the log entry
     acl,
     czxid: zxid,
     mzxid: zxid,

@@ -8,7 +8,10 @@ export interface EnsembleRow {
   readonly number: number
   readonly host: string
   readonly peerPort: number
-  /** ZooKeeper has a port for elections, too. Here nobody listens at it; see `electionPortBeside`. */
+  /**
+   * ZooKeeper has a separate port for elections. We only display one and do not listen on it; see
+   * `electionPortBeside`.
+   */
   readonly electionPort: number
   readonly role: 'participant' | 'observer'
   readonly clientHost: string
@@ -16,8 +19,9 @@ export interface EnsembleRow {
 }
 
 /**
- * What is shown as a member's election port. ZooKeeper's own clients refuse a row whose two ports are equal,
- * and Curator then learns of no member. The distance is that of ZooKeeper's usual ports, 2888 and 3888.
+ * Returns the election port that we display for a member. It must differ from the peer port: ZooKeeper's own
+ * clients reject a row with equal ports, and Curator then finds no members. The offset of 1000 is that of
+ * ZooKeeper's usual ports, 2888 and 3888.
  */
 export const electionPortBeside = (peerPort: number): number =>
   peerPort + 1000 < 65_536 ? peerPort + 1000 : peerPort - 1000
@@ -29,8 +33,8 @@ const ROW = new RegExp(
 const NUMBER_MAX = 127
 
 /**
- * @returns null for what is no such row. Without a role it is a participant, without a client host it listens
- * everywhere.
+ * Parses a row, or returns null if it is invalid. The default role is participant. The default client host is
+ * 0.0.0.0.
  */
 export function rowOf(text: string): EnsembleRow | null {
   const [, number, host, peer, election, role, clientHost = '0.0.0.0', client] = ROW.exec(text.trim()) ?? []
@@ -55,7 +59,7 @@ export function textOfRow(row: EnsembleRow): string {
   return `server.${number}=${host}:${peerPort}:${electionPort}:${role};${clientHost}:${clientPort}`
 }
 
-/** One row a line, by number. */
+/** Formats the rows, one per line, sorted by member number. */
 export const textOfRows = (rows: readonly EnsembleRow[]): string =>
   [...rows]
     .sort((a, b) => a.number - b.number)
@@ -65,14 +69,14 @@ export const textOfRows = (rows: readonly EnsembleRow[]): string =>
 /** The data of `/zookeeper/config`. */
 export interface EnsembleConfig {
   readonly rows: readonly EnsembleRow[]
-  /** zxid of the entry that brought the configuration. */
+  /** zxid of the log entry that holds this configuration. */
   readonly version: number
 }
 
 export const textOfConfig = ({ rows, version }: EnsembleConfig): string =>
   `${textOfRows(rows)}\nversion=${version.toString(16)}`
 
-/** @returns null for what is no configuration. */
+/** Parses the data of `/zookeeper/config`, or returns null if it is invalid. */
 export function configOf(text: string): EnsembleConfig | null {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   const [, version] = /^version=([0-9a-f]{1,13})$/i.exec(lines.pop() ?? '') ?? []
@@ -83,17 +87,20 @@ export function configOf(text: string): EnsembleConfig | null {
 
 const partsOf = (text: string): string[] => text.split(/[,\n]/).filter((part) => part.trim() !== '')
 
-/** Whether the parts have the form of rows, whatever their numbers. */
+/** Whether every part of the text has the syntax of a row. The ranges of the numbers are not checked. */
 export const hasFormOfRows = (text: string): boolean => partsOf(text).every((part) => ROW.test(part.trim()))
 
-/** Lists with commas between, or lines. @returns null where a part is no row, or a number is there twice. */
+/**
+ * Parses rows separated by commas or newlines. Returns null if a row is invalid, or a member number occurs
+ * twice.
+ */
 export function rowsIn(text: string): readonly EnsembleRow[] | null {
   const rows = partsOf(text).map(rowOf)
   if (!rows.every((row) => row !== null)) return null
   return new Set(rows.map(({ number }) => number)).size === rows.length ? rows : null
 }
 
-/** The members that a client of `reconfig` wants. @returns null where the wish makes no sense. */
+/** Returns the members that a `reconfig` request asks for, or null if the request is invalid. */
 export function wantedRows(
   current: readonly EnsembleRow[],
   {

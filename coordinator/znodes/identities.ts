@@ -1,22 +1,19 @@
 import type { Id } from '../../protocol/zookeeper/records.ts'
 
 /**
- * The identities that a connection has shown so far, as `scheme:id` entries. They are text, because they
- * travel with every write in the log, and are looked into only where an ACL is not open to everyone.
+ * The identities of a connection, as `scheme:id` entries. They are kept as one string, because they are
+ * stored with every write in the log, and are parsed only if an ACL is not open to everyone.
  */
 export type Identities = string & { readonly brand: 'Identities' }
 
 const SEPARATOR = '\0'
 
-/** An identity that no ACL needs to name: it may do everything. */
+/** The superuser's identity. It may do everything, whatever the ACL says. */
 export const SUPER: Id = { scheme: 'super', id: '' }
 
 export const NOBODY = '' as Identities
 
-/**
- * The identities that every connection has from its start. An IPv4 address inside an IPv6 address is shown as
- * IPv4.
- */
+/** The `ip` identity that every connection starts with. An IPv4-mapped IPv6 address is converted to IPv4. */
 export const identitiesOfAddress = (address: string): Identities =>
   withIdentity(NOBODY, { scheme: 'ip', id: plainAddress(address) })
 
@@ -33,7 +30,7 @@ export function withIdentity(identities: Identities, { scheme, id }: Id): Identi
 /** Reads the identities of a log entry. */
 export const identitiesFrom = (text: string): Identities => text as Identities
 
-/** The identities, in the order in which they were shown. */
+/** Parses the identities, in the order in which they were added. */
 export function identitiesIn(identities: Identities): Id[] {
   return entriesOf(identities).map((entry) => {
     const colon = entry.indexOf(':')
@@ -49,6 +46,6 @@ export const showsOneOf = (identities: Identities, wanted: readonly Id[]): boole
 const entriesOf = (identities: Identities): string[] =>
   identities === NOBODY ? [] : identities.split(SEPARATOR)
 
-/** The part of an identity that others may see: only the user of a digest. */
+/** The part of an identity that other clients may see. For a digest identity this is only the user name. */
 export const userOf = ({ scheme, id }: Id): string =>
   scheme === 'digest' ? id.slice(0, (id.indexOf(':') + 1 || id.length + 1) - 1) : id

@@ -1,8 +1,8 @@
-/** Bounds of the tree's member-side state. */
+/** Limits on the state that one member keeps for its connections and for the tree. */
 export const LIMITS = {
-  /** Number of watches of one connection, in both tables together. */
+  /** Maximum number of watches of one connection, data watches and child watches together. */
   watchesPerConnectionMax: 100_000,
-  /** UTF-16 units of the paths that one connection watches, both tables together. */
+  /** Maximum total length of the paths that one connection watches, in UTF-16 units. */
   watchBytesPerConnectionMax: 16 * 1024 * 1024,
   /**
    * Memory that the watches of all connections may take together. Beyond it, the connection with most of them
@@ -10,15 +10,17 @@ export const LIMITS = {
    */
   watchMemoryMax: 512 * 1024 * 1024,
   /**
-   * Size of an answer to multiRead beyond which its further reads are refused: a short request may name a
-   * large znode thousands of times.
+   * Once the reply to a multiRead has this size, its remaining reads are refused. A short request could name
+   * a large znode thousands of times.
    */
   multiReadBytesMax: 16 * 1024 * 1024,
-  /** Unanswered requests of one connection at which its socket should no longer be read. */
+  /** With this many unanswered requests on one connection, we stop reading its socket (backpressure). */
   pendingRequestsPause: 1_000,
-  /** Bytes of unanswered requests of one connection at which its socket should no longer be read. */
+  /** With this many bytes of unanswered requests on one connection, we stop reading its socket. */
   pendingBytesPause: 4 * 1024 * 1024,
-  /** Unanswered requests at which the connection is closed: its reader did not pause. */
+  /**
+   * With this many unanswered requests, the connection is closed, because pausing its socket did not help.
+   */
   pendingRequestsMax: 16_000,
   /** Number of containers and TTL znodes that one check may delete. */
   reapedPerCheckMax: 1_000,

@@ -15,7 +15,7 @@ import {
 import type { ZnodeTree } from './tree.ts'
 import type { WatchNotification, WatchTable } from './watches.ts'
 
-/** A reply that may have to wait for its turn. */
+/** A reply. It may have to wait until the replies to earlier requests are sent. */
 export interface Answer {
   readonly err: ZkErrorCode
   readonly response: Response | null
@@ -37,8 +37,8 @@ interface LocalContext {
 }
 
 /**
- * The connection is closed, too: a client that ignores the error would believe that its watch is set, and a
- * client that floods watches gains nothing by going on.
+ * The error for too many watches. It also closes the connection: a client that ignores the error would
+ * believe that its watch is set, and a client that floods us with watches should not continue.
  */
 const TOO_MANY_WATCHES = failure(ZK_ERRORS.ThrottledOp, true)
 
@@ -78,9 +78,9 @@ export function serveLocally(
     case 'whoAmI':
       return { thenClose: false, ...whoAmI(identities) }
     case 'sasl':
-      return failure(ZK_ERRORS.AuthFailed) // we lack it; an empty token makes clients ask for ever
+      return failure(ZK_ERRORS.AuthFailed) // unsupported; with an empty token clients would retry for ever
     case 'auth':
-      return failure(ZK_ERRORS.AuthFailed, true) // the listener's affair: none comes here
+      return failure(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth
     default:
       return unreachable(request)
   }
@@ -90,13 +90,13 @@ function readAndWatch(context: LocalContext, request: ReadRequest): Answer {
   const { tree, watches, connection, identities } = context
   const answer: Answer = { thenClose: false, ...read(tree, request, identities) }
   if (!request.watch) return answer
-  // Only `exists` watches a node that is not there.
+  // Only `exists` can set a watch on a znode that does not exist.
   if (answer.err !== 0 && request.type !== 'exists') return answer
   const kind = request.type === 'exists' || request.type === 'getData' ? 'data' : 'child'
   return watches.add(kind, request.path, connection) ? answer : TOO_MANY_WATCHES
 }
 
-/** Adds a watch that stays. The node need not exist. */
+/** Adds a persistent watch. The znode need not exist. */
 function addWatch({ watches, connection }: LocalContext, { mode, path }: RequestOf<'addWatch'>): Answer {
   const isRecursive = mode === ADD_WATCH_MODES.persistentRecursive
   if (!isRecursive && mode !== ADD_WATCH_MODES.persistent) return failure(ZK_ERRORS.MarshallingError)

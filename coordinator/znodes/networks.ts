@@ -1,13 +1,13 @@
 /** Internet addresses in ACLs: `10.1.2.3`, `10.1.0.0/16`, `fe80::1`, `fd00::/8`. */
 
 interface Network {
-  /** 4 or 16. */
+  /** The address: 4 bytes for IPv4, 16 for IPv6. */
   readonly bytes: readonly number[]
-  /** How many bits of an address must agree. */
+  /** The prefix length: how many leading bits of an address must match. */
   readonly bits: number
 }
 
-/** `null`: neither an address nor `address/bits`. */
+/** Parses `address` or `address/bits`. Returns `null` for any other text. */
 export function networkOf(text: string): Network | null {
   const [address = '', bitsText, ...more] = text.split('/')
   const bytes = address.includes(':') ? ipv6Bytes(address) : ipv4Bytes(address)
@@ -48,7 +48,7 @@ function ipv6Bytes(text: string): number[] | null {
   return [...head, ...Array<number>(16 - given.length).fill(0), ...tail]
 }
 
-/** The bytes of groups between colons. The last one may be an IPv4 address. */
+/** Converts colon-separated IPv6 groups to bytes. The last group may be an IPv4 address. */
 function groupsOf(text: string): number[] | null {
   const bytes: number[] = []
   if (text === '') return bytes

@@ -7,7 +7,8 @@ const DOT = 0x2e
 export const FIXED_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 
 /**
- * The nodes below this one rule the rest of the tree: `/zookeeper/quota/app/zookeeper_limits` limits `/app`.
+ * The znodes below this path define quotas. For example, `/zookeeper/quota/app/zookeeper_limits` limits
+ * `/app`.
  */
 export const QUOTA_ROOT = '/zookeeper/quota'
 export const LIMITS_NAME = 'zookeeper_limits'
@@ -16,9 +17,14 @@ const QUOTA_BEGIN = `${QUOTA_ROOT}/`
 const LIMITS_END = `/${LIMITS_NAME}`
 const STATS_END = `/${STATS_NAME}`
 
-/** Path of the subtree whose limits this znode holds; `null`: it holds none. The root has no limits. */
+/**
+ * For a `zookeeper_limits` znode, returns the path of the subtree that it limits. Otherwise returns `null`.
+ * The root cannot have limits.
+ */
 export const governedPathOf = (path: string): string | null => quotaOwner(path, LIMITS_END)
-/** Path of the subtree whose stats this znode holds. */
+/**
+ * For a `zookeeper_stats` znode, returns the path of the subtree that it counts. Otherwise returns `null`.
+ */
 export const statedPathOf = (path: string): string | null => quotaOwner(path, STATS_END)
 
 function quotaOwner(path: string, end: string): string | null {
@@ -27,7 +33,8 @@ function quotaOwner(path: string, end: string): string | null {
 }
 
 /**
- * The parent's path; the root is its own. Works on invalid paths too, because parents are looked up first.
+ * Returns the parent's path. The root is its own parent. Invalid paths are accepted, because the parent is
+ * looked up before a path is validated.
  */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/')
@@ -36,7 +43,7 @@ export function parentOf(path: string): string {
 
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** Whether a path passes the check that comes before its parent is looked up. */
+/** A first, weak check of a path. It runs before the parent is looked up; `isValidPath` is the full check. */
 export const isPathLike = (path: string): boolean => path.includes('/') && !path.includes('\0')
 
 /** ZooKeeper's rules for the full path of a node. */
@@ -44,7 +51,7 @@ export function isValidPath(path: string): boolean {
   if (path === ROOT) return true
   if (!path.startsWith('/')) return false
   let dots = 0
-  let length = 0 // of the name that is being read
+  let length = 0 // length of the current path segment
   for (let i = 1; i <= path.length; i += 1) {
     const unit = i === path.length ? SLASH : path.charCodeAt(i)
     if (isForbidden(unit)) return false

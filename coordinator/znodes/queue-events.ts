@@ -6,7 +6,7 @@ import type { Command } from './command.ts'
 import type { Identities } from './identities.ts'
 import type { ZnodeTree } from './tree.ts'
 
-/** An event, as this member sees it. `connection` numbers grow for ever, also across restarts. */
+/** An input of the request queue. `connection` numbers always increase, also across restarts. */
 export type QueueEvent =
   /**
    * A ConnectRequest. The listener has negotiated the timeout and checked the password of a session to
@@ -23,9 +23,9 @@ export type QueueEvent =
       readonly identities: Identities
     }
   /**
-   * The client has tried to show another identity. `identities` are all that it has by now; `null`: the
-   * attempt failed. This is answered at once, before the requests that wait. Those are still checked by the
-   * identities that the client had when they came.
+   * The client has sent an auth request. `identities` are all its identities now, or `null` if authentication
+   * failed. The request is answered at once, ahead of waiting requests. Waiting requests are still checked
+   * against the identities that the client had when they arrived.
    */
   | {
       readonly type: 'auth'
@@ -33,7 +33,7 @@ export type QueueEvent =
       readonly xid: number
       readonly identities: Identities | null
     }
-  /** `bytes` is the size of the packet, for the bounds. */
+  /** A client's request. `bytes` is the size of its packet, which counts towards the limits. */
   | {
       readonly type: 'request'
       readonly connection: number
@@ -41,7 +41,7 @@ export type QueueEvent =
       readonly request: Request
       readonly bytes: number
     }
-  /** The listener could not take a packet. The refusal is sent in the packet's turn. */
+  /** The listener has rejected a packet. The error is sent after the replies to earlier requests. */
   | {
       readonly type: 'refuse'
       readonly connection: number
@@ -55,8 +55,8 @@ export type QueueEvent =
   | { readonly type: 'read-index-reached'; readonly token: number }
   | { readonly type: 'connection-lost'; readonly connection: number }
   /**
-   * A snapshot replaced the tree. Nobody knows which watches it would have fired, so clients must connect
-   * again.
+   * A snapshot replaced the tree. We cannot tell which watches the skipped entries would have fired, so
+   * clients must reconnect.
    */
   | { readonly type: 'restored'; readonly tree: ZnodeTree }
   /** This member has had no leader for too long. Its clients should try another member. */
@@ -64,7 +64,7 @@ export type QueueEvent =
 
 /** The effects that the runtime must carry out, in order. */
 export interface QueueOutbox {
-  /** Hand a command to the leader, who stamps the time and proposes it. It may get lost. */
+  /** Send a command to the leader, which sets its time and proposes it. The command may be lost. */
   forward(command: Command): void
   /** Ask the leader for a read index. The answer is `read-index-reached`. */
   askReadIndex(token: number): void

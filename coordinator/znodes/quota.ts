@@ -1,8 +1,8 @@
 /**
- * Quotas, as ZooKeeper 3.8 keeps them: `/zookeeper/quota/<path>/zookeeper_limits` says how many znodes and
- * bytes the subtree of `/<path>` may hold, `zookeeper_stats` beside it what it holds, both as text. Soft
- * limits (`count`, `bytes`) are the operator's to watch; hard ones (`countHardLimit`, `byteHardLimit`) refuse
- * what would grow beyond them. Only the quota nearest above a znode counts.
+ * Quotas, as in ZooKeeper 3.8. `/zookeeper/quota/<path>/zookeeper_limits` says how many znodes and bytes the
+ * subtree `/<path>` may hold. Its sibling `zookeeper_stats` holds the current usage. Both are text. Soft
+ * limits (`count`, `bytes`) are not enforced. A write that would exceed a hard limit (`countHardLimit`,
+ * `byteHardLimit`) is refused. Only the nearest quota above a znode applies.
  */
 import { governedPathOf, LIMITS_NAME, parentOf, QUOTA_ROOT, ROOT, STATS_NAME, statedPathOf } from './paths.ts'
 import { type Edit, nodeAt, replaceData, type ZnodeTree } from './tree.ts'
@@ -29,7 +29,7 @@ export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean
   return fits(growth.count, 'count', 'countHardLimit') && fits(growth.bytes, 'bytes', 'byteHardLimit')
 }
 
-/** Updates the stats after a change at `path`. No watch and no version shows this update. */
+/** Updates the quota's usage after a change at `path`. This update fires no watch and changes no version. */
 export function countInQuota(edit: Edit, path: string, change: Usage): void {
   const { tree } = edit
   const counted = countedFrom(path)
@@ -43,7 +43,10 @@ export function countInQuota(edit: Edit, path: string, change: Usage): void {
   setStats(edit, governed, { count, bytes })
 }
 
-/** The path whose stats begin anew when this node is created: nobody kept them before. */
+/**
+ * For a limits or stats znode, returns the subtree whose usage must be counted from scratch when that znode
+ * is created.
+ */
 const countedFrom = (path: string): string | null => governedPathOf(path) ?? statedPathOf(path)
 
 /** The nearest path at or above this one that has limits. */
@@ -63,7 +66,7 @@ function setStats({ tree, undo }: Edit, governed: string, { count, bytes }: Usag
   undo.push(() => replaceData(tree, node, data))
 }
 
-/** Counts the znodes and bytes of a subtree, its top included. */
+/** Counts the znodes and bytes of a subtree, including `top` itself. */
 function usageOf(tree: ZnodeTree, top: string): Usage {
   let count = 0
   let bytes = 0
@@ -79,8 +82,8 @@ function usageOf(tree: ZnodeTree, top: string): Usage {
 }
 
 /**
- * Reads `count=5,bytes=-1=;byteHardLimit=100`. Text that is no number is no limit. `null`: there is no such
- * node.
+ * Parses a znode's text such as `count=5,bytes=-1=;byteHardLimit=100`. A value that is not a number means no
+ * limit. Returns `null` if the znode does not exist.
  */
 function numbersIn(tree: ZnodeTree, path: string): Map<string, number> | null {
   const node = tree.nodes.get(path)

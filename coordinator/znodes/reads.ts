@@ -17,8 +17,8 @@ export interface ReadResult {
 const refused = (err: ZkErrorCode): ReadResult => ({ err, response: null })
 
 /**
- * Answers from the local tree, at the state of `tree.zxid`. Reads never validate paths: an invalid one does
- * not exist. `exists` tells everyone of a node, as ZooKeeper 3.8 does.
+ * Answers a read from the local tree, at `tree.zxid`. Paths are not validated: an invalid path is simply not
+ * found. `exists` does not check the ACL, as in ZooKeeper 3.8.
  */
 export function read(tree: ZnodeTree, request: ReadRequest, identities: Identities): ReadResult {
   const node = nodeAt(tree, request.path)
@@ -77,7 +77,7 @@ export function countDescendants(tree: ZnodeTree, path: string, identities: Iden
   return { err: 0, response: { type: 'getAllChildrenNumber', total: node.descendants } }
 }
 
-/** The ephemerals of the session itself, in order of creation. */
+/** Lists the session's own ephemeral znodes, in order of creation. */
 export function ownEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ReadResult {
   const paths = [...(tree.sessions.get(session)?.ephemerals ?? [])]
   return {
@@ -86,7 +86,7 @@ export function ownEphemerals(tree: ZnodeTree, session: bigint, prefix: string):
   }
 }
 
-/** The identities that the server knows of the client; of a digest only the user. */
+/** Lists the client's identities. For a digest identity only the user name is returned. */
 export function whoAmI(identities: Identities): ReadResult {
   const shown = identitiesIn(identities).map((id) => ({ scheme: id.scheme, user: userOf(id) }))
   return { err: 0, response: { type: 'whoAmI', identities: shown } }

@@ -1,16 +1,16 @@
 /**
- * Deletes containers and TTL znodes whose time has come. The leader looks for them now and then; its proposal
- * is checked again when it is applied.
+ * Deletes expired containers and TTL znodes. The leader searches for them periodically and proposes their
+ * deletion. The expiry is checked again when the proposal is applied.
  */
 import { removeNode } from './transaction.ts'
 import type { Edit, Znode, ZnodeTree } from './tree.ts'
 
-/** A container that never had a child has this long to get one. */
+/** A container that never had a child is deleted after this time. */
 export const UNUSED_CONTAINER_MS = 5 * 60_000
 
 /**
- * Whether the node's time has come. Only a node without children can be overdue: a container that had some,
- * and a TTL znode that was not written for its TTL.
+ * Whether a znode has expired. Only a znode without children can expire. A container expires if it once had
+ * children, or was unused for too long. A TTL znode expires if it was not written within its TTL.
  */
 export function isOverdue(node: Znode, nowWallMs: number): boolean {
   if (node.children.size > 0) return false
@@ -35,7 +35,7 @@ export function overduePaths(tree: ZnodeTree, nowWallMs: number, countMax: numbe
   return paths
 }
 
-/** Deletes the node if it is still there, still of that kind, and overdue. */
+/** Deletes the znode if it still exists and is still an expired container or TTL znode. */
 export function reap(edit: Edit, path: string): void {
   const node = edit.tree.nodes.get(path)
   if (node !== undefined && isOverdue(node, edit.timeWallMs)) removeNode(edit, path, node)

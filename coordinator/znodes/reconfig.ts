@@ -1,6 +1,7 @@
 /**
- * The members of the ensemble as replicated state: what a `reconfig` wants, and `/zookeeper/config`, which
- * follows the configurations of the log. In between the leader changes one server at a time.
+ * The replicated state of a `reconfig`: the members that it requests, and `/zookeeper/config`, which mirrors
+ * the committed configuration. The leader moves from the current members to the requested ones, one member at
+ * a time.
  */
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import { PERMS, type RequestOf, type Response } from '../../protocol/zookeeper/ops.ts'
@@ -20,11 +21,11 @@ import { nextVersion } from './writes.ts'
 
 export const CONFIG_PATH = '/zookeeper/config'
 
-/** The progress of a `reconfig` that an entry brings. */
+/** How a log entry affects a `reconfig`. */
 export type ReconfigProgress =
-  /** It is under way. Its client is answered when it ends. */
+  /** The `reconfig` has started. Its client is answered when it ends. */
   | { readonly type: 'begun' }
-  /** The one that was under way is done, or was given up. */
+  /** The running `reconfig` has finished, or was aborted. */
   | { readonly type: 'ended'; readonly err: ZkErrorCode }
 
 interface ReconfigEffects {
@@ -37,13 +38,16 @@ interface ReconfigEffects {
 const decoder = new TextDecoder()
 const encoder = new TextEncoder()
 
-/** null: the ensemble has not written down its members yet. */
+/** Returns the content of `/zookeeper/config`, or null if the ensemble has not stored its members yet. */
 function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
   const data = nodeAt(tree, CONFIG_PATH)?.data
   return data === null || data === undefined ? null : configOf(decoder.decode(data))
 }
 
-/** Notes what a client wants. `identities` null: no ACL is checked (see `Command`). */
+/**
+ * Validates a `reconfig` request and records the requested members. If `identities` is null, no ACL is
+ * checked (see `Command`).
+ */
 export function beginReconfig(
   { tree, identities }: Transaction,
   request: RequestOf<'reconfig'>,
@@ -52,8 +56,8 @@ export function beginReconfig(
   const mayAsk = node !== undefined && isAllowed(node.acl, PERMS.write, identities)
   const current = currentConfig(tree)
   if (current === null) return { err: mayAsk ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
-  // This is ZooKeeper's order, in which the ACL comes last: kazoo's test suite asks as nobody for a wrong
-  // version, and for nonsense.
+  // Check in ZooKeeper's order, with the ACL last. kazoo's test suite sends a wrong version and malformed
+  // rows without authenticating, and expects those errors.
   if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
     return { err: ZK_ERRORS.BadVersion }
   const rows = wantedRows(current.rows, {
@@ -71,7 +75,7 @@ export function beginReconfig(
   return { reconfig: { type: 'begun' } }
 }
 
-/** Answers a `reconfig` that is done with the content of `/zookeeper/config`. */
+/** Builds the response to a finished `reconfig`: the content of `/zookeeper/config`. */
 export function configResponse(tree: ZnodeTree): Response | null {
   const node = nodeAt(tree, CONFIG_PATH)
   return node === undefined ? null : { type: 'reconfig', data: node.data, stat: statOf(node) }
@@ -93,7 +97,7 @@ export function applyConfiguration(
   return { changes, reconfig: { type: 'ended', err: 0 } }
 }
 
-/** The leader gives up. Changes that were made already stay. */
+/** Aborts the running `reconfig`. Membership changes that were already made are not undone. */
 export function abandonReconfig(tree: ZnodeTree): ReconfigEffects {
   if (tree.reconfig === null) return {}
   tree.reconfig = null

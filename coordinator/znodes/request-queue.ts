@@ -1,13 +1,15 @@
 /**
- * One member's side of its clients' sessions (the work of ZooKeeper's CommitProcessor). Writes go to the
- * leader at once; reads wait for the session's earlier writes and are then answered from the local tree;
- * replies leave in the order of the requests. The owner of this queue feeds it every applied entry before it
- * applies the next one: so a watch event leaves before any reply that reflects its change, and a read is
- * served at the very state in which the write before it left the tree.
+ * Orders the requests of one member's clients, like ZooKeeper's CommitProcessor. Writes are forwarded to the
+ * leader at once. A read waits for its session's earlier writes, and is then answered from the local tree.
+ * Replies are sent in the order of the requests.
  *
- * The queue does not know the wire, which is the listener's part, nor how commands reach the leader. A
- * command can get lost on that way. The state machine then ignores those behind it, by their order numbers,
- * and the queue forwards them all again.
+ * The caller must pass each applied entry to the queue before it applies the next one. So a watch event is
+ * sent before any reply that reflects its change, and a read sees exactly the state that the preceding write
+ * left.
+ *
+ * The queue does not know the wire format, nor how commands reach the leader. A forwarded command can be
+ * lost. The state machine then sees a gap in the order numbers and ignores the later commands, and the queue
+ * forwards them all again.
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
@@ -31,25 +33,25 @@ import { type WatchNotification, WatchTable } from './watches.ts'
 
 interface Pending {
   readonly xid: number
-  /** `null`: the listener has refused the packet. */
+  /** The request, or `null` if the listener has rejected the packet. */
   readonly request: Request | null
   readonly bytes: number
   /** The identities of the connection when the request came. */
   readonly identities: Identities
-  /** The command that a write was forwarded as. */
+  /** For a write: the command that was forwarded to the leader. */
   command: Command | null
   /** True for a `reconfig` that has begun. It is answered when it ends. */
   underWay: boolean
-  /** Token that a sync waits for; 0: it has not asked yet. */
+  /** For a sync: the token of its read index request, or 0 before that request is made. */
   token: number
-  /** Set as soon as the answer is known. It leaves only after the answers to earlier requests. */
+  /** Set as soon as the answer is known. It is sent only after the answers to earlier requests. */
   answer: Answer | null
 }
 
 interface Connection {
   readonly id: number
   /**
-   * The command that opens the session, from when it was forwarded until it is applied. Until then the
+   * The command that opens the session, while it is forwarded but not yet applied. During that time the
    * connection has no session, and its requests wait.
    */
   opening: Command | null
@@ -62,7 +64,7 @@ interface Connection {
   readonly pending: Pending[]
   pendingBytes: number
   paused: boolean
-  /** True once its closeSession took effect. Only earlier requests are still answered. */
+  /** True once the connection's closeSession is applied. Only earlier requests are still answered. */
   ending: boolean
   /** The newest zxid that the client has seen in this session. */
   zxid: number
@@ -146,7 +148,7 @@ export class RequestQueue {
     if (connection !== undefined) this.#close(connection)
   }
 
-  /** Returns the sessions heard since the last call, for the leader's clock. */
+  /** Returns the sessions that were active since the last call. The leader restarts their timeouts. */
   takeTouched(): bigint[] {
     const touched = [...this.#touched]
     this.#touched.clear()
@@ -196,8 +198,8 @@ export class RequestQueue {
   }
 
   /**
-   * Until the connection has its session, nothing may be sent: the client takes the first packet for the
-   * answer to its greeting.
+   * Handles an auth request. Its reply must wait until the connection has a session, because the client reads
+   * the first packet as the reply to its ConnectRequest.
    */
   #onAuth({ connection: id, xid, identities }: Extract<QueueEvent, { type: 'auth' }>): void {
     const connection = this.#connections.get(id)
@@ -215,7 +217,7 @@ export class RequestQueue {
 
   #onRequest(id: number, arrived: Pick<Pending, 'xid' | 'request' | 'bytes' | 'answer'>): void {
     const connection = this.#connections.get(id)
-    // We have closed it while the packet was on its way, or are about to.
+    // We closed the connection while the packet was in flight, or are about to close it.
     if (connection === undefined || connection.ending) return
     if (connection.pending.length >= LIMITS.pendingRequestsMax) {
       this.#close(connection)
@@ -244,9 +246,11 @@ export class RequestQueue {
   }
 
   /**
-   * Sends off what a request needs from other members. A write waits for the syncs before it. Otherwise it
-   * could take effect first, and a read between the two, which waits for the sync, would see what its session
-   * has written after it (SessionFifo). ZooKeeper sends both to the leader on one path.
+   * Forwards a write to the leader, or requests a read index for a sync.
+   *
+   * A write waits for earlier syncs. Otherwise, with the requests sync, read, write, the write could be
+   * applied while the read still waits for the sync. The read would then see a later write of its own session
+   * (SessionFifo). ZooKeeper avoids this by sending syncs and writes to the leader on one path.
    */
   #start(connection: Connection, item: Pending): void {
     const { request } = item
@@ -307,7 +311,9 @@ export class RequestQueue {
     }
   }
 
-  /** A session now belongs to another connection, here or elsewhere. Ours loses it. */
+  /**
+   * Closes our old connection of a session that has moved to another connection, on this or another member.
+   */
   #leaveTo(opener: Connection | undefined, session: bigint): void {
     const connection = this.#bySession.get(session)
     if (connection !== undefined && connection !== opener) this.#failAll(connection, ZK_ERRORS.SessionMoved)
@@ -317,15 +323,16 @@ export class RequestQueue {
     const { op } = command
     if (op.type === 'create-session' || op.type === 'resume-session') {
       if (connection.opening !== null) this.#onOpened(connection, op.timeoutMs, result)
-      return // if it was forwarded twice, the extra session expires by itself
+      return // if the command was forwarded twice, the extra session simply expires
     }
     if (result.status === 'ignored-duplicate') return
     if (result.status === 'ignored-gap') {
-      // Forward once per round: only the last command shows that nothing behind it can fill the gap.
+      // Resend only when the last forwarded command comes back. Until then, a command in flight may still
+      // fill the gap.
       if (command.order === connection.order) this.#forwardAgain(connection)
       return
     }
-    if (connection.ending) return // it came behind its own closeSession
+    if (connection.ending) return // the command came after the connection's closeSession
     const item = connection.pending.find(
       ({ command: sent, underWay, answer }) => sent !== null && !underWay && answer === null,
     )
@@ -346,19 +353,20 @@ export class RequestQueue {
   }
 
   /**
-   * The session was opened in the log, behind all that its client can have seen at other members
-   * (ZxidMonotone). A client that has seen more comes from a history that is gone, because the ensemble was
-   * restored from an old copy: its session is over.
+   * Completes a ConnectRequest when its command is applied. That entry is later in the log than anything the
+   * client can have seen on other members (ZxidMonotone). If the client has still seen a higher zxid, the
+   * ensemble was restored from an old backup, and the client's session has expired.
    *
-   * Departs: a member of ZooKeeper that is behind sends the client away at once. Such a client would look for
-   * its session for ever.
+   * Departs: a ZooKeeper member that is behind the client disconnects it at once. After a restore, such a
+   * client would retry for ever.
    */
   #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
     connection.opening = null
     // Rule: session-of-a-lost-history
     const hasSeenMore = result.zxid <= connection.zxid
     if (result.opened === 0n || hasSeenMore) {
-      // The session has moved on already. Say nothing, or the client would believe that it is over.
+      // If the session has already moved to a newer connection, close without a reply. A refusal would tell
+      // the client that its session has expired.
       if (result.err !== ZK_ERRORS.SessionMoved) this.#out.refused(connection.id)
       this.#close(connection)
       return
@@ -381,7 +389,7 @@ export class RequestQueue {
 
   #onReadIndexReached(token: number): void {
     const connection = this.#syncs.get(token)
-    if (connection === undefined) return // asked twice, or the connection is gone
+    if (connection === undefined) return // a duplicate answer, or the connection is closed
     this.#syncs.delete(token)
     const item = connection.pending.find((candidate) => candidate.token === token)
     if (item?.request?.type !== 'sync') return
@@ -445,7 +453,7 @@ export class RequestQueue {
     return serveLocally(context, request)
   }
 
-  /** Tells a connection of a change, unless it may not read the znode. */
+  /** Sends a watch event to a connection, unless the connection may not read the znode. */
   readonly #notify = ({ connection, type, path, acl }: WatchNotification): void => {
     const identities = this.#connections.get(connection)?.identities ?? NOBODY
     if (acl !== null && !isAllowed(acl, PERMS.read, identities)) return

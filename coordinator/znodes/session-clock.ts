@@ -1,10 +1,9 @@
 /**
- * Remembers when each session was last heard. Only the leader keeps such a clock, and only the leader decides
- * that a session is over, by proposing `expire-session`. The log then orders that against everything else
- * that the session did.
+ * Remembers when each session was last active. Only the leader keeps this clock, and only the leader expires
+ * a session, by proposing `expire-session`. The log then orders the expiry with the session's other commands.
  */
 
-/** The timeout that the server grants: what was asked for, within the bounds. All in milliseconds. */
+/** Returns the session timeout that the server grants: the requested timeout, clamped to the bounds. */
 export const negotiateTimeout = (
   askedMs: number,
   bounds: { readonly minMs: number; readonly maxMs: number },
@@ -18,13 +17,16 @@ interface Deadline {
 export class SessionClock {
   readonly #sessions = new Map<bigint, Deadline>()
 
-  /** A new leader does not know what its predecessor heard, so every session starts at full length. */
+  /** Gives every session a full timeout. A new leader does not know when the sessions were last active. */
   restartAll(sessions: Iterable<{ readonly id: bigint; readonly timeoutMs: number }>, nowMs: number): void {
     this.#sessions.clear()
     for (const { id, timeoutMs } of sessions) this.#sessions.set(id, { timeoutMs, heardMs: nowMs })
   }
 
-  /** This process did not listen for this long. No session is nearer to its end than before. */
+  /**
+   * Extends every deadline by `forMs`. This process was stalled for that long, and could not receive
+   * heartbeats.
+   */
   stoodStill(forMs: number, nowMs: number): void {
     for (const deadline of this.#sessions.values())
       deadline.heardMs = Math.min(nowMs, deadline.heardMs + forMs)
@@ -40,20 +42,23 @@ export class SessionClock {
     this.#sessions.delete(session)
   }
 
-  /** A member heard the session. An unknown session is ignored: it has ended meanwhile. */
+  /**
+   * Records that a member received a packet of this session. An unknown session is ignored: it has ended
+   * meanwhile.
+   */
   touch(session: bigint, nowMs: number): void {
     const deadline = this.#sessions.get(session)
     if (deadline !== undefined && nowMs > deadline.heardMs) deadline.heardMs = nowMs
   }
 
   /**
-   * Returns the sessions that were not heard for longer than their timeout. The leader proposes their end. If
-   * a proposal gets lost, the session is returned again after another timeout.
+   * Returns the sessions that have been silent for longer than their timeout, so that the leader can expire
+   * them. If that proposal is lost, the session is returned again after another timeout.
    */
   expired(nowMs: number): bigint[] {
     const expired: bigint[] = []
     for (const [session, deadline] of this.#sessions) {
-      // The comparison is strict: rounding to whole milliseconds may hide almost one of them.
+      // Expire only when the timeout is exceeded, because times are rounded and can be off by almost 1 ms.
       if (nowMs - deadline.heardMs <= deadline.timeoutMs) continue
       expired.push(session)
       deadline.heardMs = nowMs

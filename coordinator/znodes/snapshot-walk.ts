@@ -1,7 +1,7 @@
 /**
- * A snapshot of the tree at one entry, written in slices while further entries are applied. The walk copies
- * on write: it keeps every znode that an entry may change as it was. It knows which znodes an entry may
- * touch, and nothing of how they are written.
+ * A snapshot of the tree at one zxid, written in slices while further entries are applied. It uses
+ * copy-on-write: before an entry is applied, every znode that the entry may change is copied. This file does
+ * not know how znodes are encoded.
  */
 import { JuteWriter } from '../../protocol/zookeeper/jute.ts'
 import type { Command } from './command.ts'
@@ -18,15 +18,18 @@ export class SnapshotWalk {
   readonly #tree: ZnodeTree
   readonly #head: JuteWriter
   /**
-   * All paths in order, as they were at the beginning. They are references, so that beginning costs little.
+   * All paths at the start of the snapshot, in order. Only references are copied, so starting a snapshot is
+   * cheap.
    */
   readonly #paths: readonly string[]
   readonly #nodes: readonly Znode[]
-  /** Znodes as they were before they changed. Only what is written of them matters. */
+  /**
+   * Copies of znodes from before they changed. A shallow copy is enough, because children are not written.
+   */
   readonly #kept = new Map<Znode, Znode>()
   #next = 0
 
-  /** Begins with the present state. From here on `keep` must hear of each entry before it is applied. */
+  /** Starts a snapshot of the current state. From now on, call `keep` before each entry is applied. */
   constructor(tree: ZnodeTree) {
     this.#tree = tree
     this.#paths = [...tree.nodes.keys()]
@@ -35,7 +38,7 @@ export class SnapshotWalk {
     writeTreeHead(this.#head, tree)
   }
 
-  /** The next bytes; null: there are no more. */
+  /** Returns the next slice of the snapshot, or null at its end. */
   next(): Uint8Array | null {
     if (this.#next >= this.#nodes.length) return null
     const writer = this.#next === 0 ? this.#head : new JuteWriter()
@@ -51,7 +54,7 @@ export class SnapshotWalk {
     return writer.take()
   }
 
-  /** The next entry applied may change these znodes. */
+  /** Copies the znodes that this command may change. Call it before the command is applied. */
   keep({ op, session }: Command): void {
     switch (op.type) {
       case 'noop': // a leader's first entry, or a configuration
@@ -73,7 +76,7 @@ export class SnapshotWalk {
     }
   }
 
-  /** Keeps the znode, its parent, and the znodes that count it for a quota. */
+  /** Copies the znode, its parent, and the stats znodes of the quotas that count it. */
   #keepAround(path: string): void {
     this.#keepNode(path)
     this.#keepNode(parentOf(path))

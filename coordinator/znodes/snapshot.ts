@@ -14,7 +14,7 @@ import { FIXED_PATHS, isValidPath, parentOf, ROOT } from './paths.ts'
 import { attach, bareTree, indexNode, type Lifetime, newZnode, type Znode, type ZnodeTree } from './tree.ts'
 
 const MAGIC = 0x43544e5a // CTNZ
-/** The first format knew neither containers nor TTLs. */
+/** The first format has no containers and no TTLs. */
 const FORMATS = { first: 1, lifetimes: 2 } as const
 
 const CONNECTION = record('Connection', [
@@ -42,7 +42,9 @@ const NODE = record('Node', [
   ['ephemeralOwner', 'id'],
   ['createCount', 'int'],
 ])
-/** 0: the node has no end of its own; -1: it is a container; else its TTL. */
+/**
+ * A znode's stored lifetime: 0 for an ordinary znode, -1 for a container, otherwise the TTL in milliseconds.
+ */
 const LIFETIME = record('Lifetime', [['lifetime', 'long']])
 const NODE_WITH_LIFETIME = record('Node', [...NODE.fields, ...LIFETIME.fields])
 const HEADER = record('SnapshotHeader', [
@@ -54,8 +56,8 @@ const HEADER = record('SnapshotHeader', [
 ])
 
 /**
- * The whole tree, sessions included, at `tree.zxid`. Children lists are not written: the nodes' order
- * restores them.
+ * Encodes the whole tree at `tree.zxid`, sessions included. Lists of children are not written, because they
+ * can be rebuilt from the order of the znodes.
  */
 export function snapshotTree(tree: ZnodeTree): Uint8Array {
   const writer = new JuteWriter(64 * 1024)
@@ -65,7 +67,8 @@ export function snapshotTree(tree: ZnodeTree): Uint8Array {
 }
 
 /**
- * Writes what comes before the nodes. The nodes must follow in the order of `tree.nodes`, as they are now.
+ * Writes the header and the sessions. The znodes must follow in the order of `tree.nodes`, in their current
+ * state.
  */
 export function writeTreeHead(writer: JuteWriter, tree: ZnodeTree): void {
   writeRecord(writer, HEADER, {
@@ -89,9 +92,9 @@ export function writeTreeNode(writer: JuteWriter, path: string, node: Znode): vo
 }
 
 /**
- * The tree that `snapshotTree` was given. Keeps no view of `bytes`.
+ * Rebuilds the tree from the result of `snapshotTree`. The tree keeps no reference to `bytes`.
  *
- * @throws {JuteError} not a snapshot of a format known here, cut short, or not a tree.
+ * @throws {JuteError} if the format is unknown, the bytes are truncated, or the znodes do not form a tree.
  */
 export function restoreTree(bytes: Uint8Array): ZnodeTree {
   const reader = new JuteReader(bytes)
@@ -131,7 +134,7 @@ function restoredLifetime(stored: number): { lifetime: Lifetime; ttlMs: number }
   return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
 }
 
-/** The fixed nodes begin with empty data. Snapshots of former versions have none there. */
+/** The fixed znodes start with empty data. Snapshots of older releases store null for them instead. */
 const emptyOf = ({ path, dataVersion }: { path: string; dataVersion: number }): Uint8Array | null =>
   dataVersion === 0 && FIXED_PATHS.includes(path) ? new Uint8Array(0) : null
 

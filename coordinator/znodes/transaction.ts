@@ -7,7 +7,7 @@ import { attach, detach, type Edit, nodeAt, type Session, type Znode } from './t
 /** An edit that a client asks for. */
 export interface Transaction extends Edit {
   readonly session: Session
-  /** `null`: nothing is checked. */
+  /** The client's identities, or `null` to skip ACL checks. */
   readonly identities: Identities | null
 }
 
@@ -48,7 +48,7 @@ export function removeNode(edit: Edit, path: string, node: Znode): void {
   detach(tree, path, node)
   const parent = nodeAt(tree, parentOf(path))
   edit.changes.push({ type: 'deleted', path, acl: node.acl, parentAcl: parent?.acl ?? node.acl })
-  if (parent === undefined) return // a node outlives its children only
+  if (parent === undefined) return // cannot happen: a parent is deleted only after its children
   const { pzxid } = parent
   parent.pzxid = zxid
   edit.undo.push(() => {

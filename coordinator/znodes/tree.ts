@@ -4,8 +4,8 @@ import { OPEN_ACL, READ_ONLY_ACL } from './acl.ts'
 import { FIXED_PATHS, governedPathOf, nameOf, parentOf, ROOT } from './paths.ts'
 
 /**
- * When a znode ends by itself, unless it is an ephemeral: never, when its last child has gone, or when it was
- * not written for long.
+ * When a znode is deleted automatically: never (`endless`), after its last child is deleted (`container`), or
+ * when it was not written within its TTL (`ttl`). Ephemerals are marked by `ephemeralOwner` instead.
  */
 export type Lifetime = 'endless' | 'container' | 'ttl'
 
@@ -21,7 +21,7 @@ export interface Znode {
   mtimeWallMs: number
   dataVersion: number
   aclVersion: number
-  /** The session that the node ends with; 0n for a node that is no ephemeral. */
+  /** The session that owns this ephemeral znode, or 0n if the znode is not ephemeral. */
   ephemeralOwner: bigint
   /**
    * Number of children ever created. It names sequential children and, with `children`, gives cversion.
@@ -32,9 +32,9 @@ export interface Znode {
   /** Lifetime of a TTL znode; 0 for all others. */
   readonly ttlMs: number
   readonly children: Set<string>
-  /** Null: the root, or a node that is in no tree. */
+  /** The parent, or null for the root and for a znode that is not in a tree. */
   parent: Znode | null
-  /** How many znodes are below it, at any depth. */
+  /** Number of znodes below this one, at any depth. */
   descendants: number
 }
 
@@ -44,18 +44,21 @@ export interface Znode {
  */
 export interface Owner {
   readonly member: number
-  /** Grows for ever on that member, also across its restarts. */
+  /** Connection numbers of a member always increase, also across restarts. */
   readonly connection: number
 }
 
-/** A session, as replicated. */
+/** The replicated state of a session. */
 export interface Session {
   readonly id: bigint
   timeoutMs: number
   owner: Owner
   /** Order number of the last request applied from `owner`; a new owner begins at 0. */
   order: number
-  /** Newest connection at each member that ever owned the session. An older one never gets it back. */
+  /**
+   * For each member, the newest connection that has owned the session. An older connection cannot resume the
+   * session.
+   */
   readonly newestConnection: Map<number, number>
   readonly ephemerals: Set<string>
 }
@@ -76,7 +79,7 @@ export interface ZnodeTree {
   readonly governed: Set<string>
   /** Bytes of all paths and data. */
   dataBytes: number
-  /** The members that a `reconfig` wants, while it is under way. */
+  /** The members that the running `reconfig` requests, or null if none is running. */
   reconfig: string | null
 }
 
@@ -84,7 +87,7 @@ export interface ZnodeTree {
 export interface Change {
   readonly type: 'created' | 'deleted' | 'data-changed'
   readonly path: string
-  /** Access list of the changed node when it happened: a client that may not read the node is not told. */
+  /** ACL of the znode at the time of the change. A client that may not read the znode gets no watch event. */
   readonly acl: readonly Acl[]
   readonly parentAcl: readonly Acl[]
 }
@@ -166,7 +169,7 @@ export function statOf(node: Znode): Stat {
   }
 }
 
-/** Puts a node into the index of paths. Its parent does not know of it yet. */
+/** Adds a znode to the index of paths, but not to its parent's children. */
 export function indexNode(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.set(path, node)
   tree.dataBytes += sizeOf(path, node)

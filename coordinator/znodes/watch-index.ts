@@ -1,6 +1,6 @@
 import { parentOf, ROOT } from './paths.ts'
 
-/** How a connection watches a path; one may watch it in several ways at once. */
+/** The modes of a watch, as bits. A connection may watch one path in several modes at once. */
 export const WATCH_MODES = { standard: 1, persistent: 2, recursive: 4 } as const
 export type WatchMode = (typeof WATCH_MODES)[keyof typeof WATCH_MODES]
 
@@ -13,21 +13,24 @@ interface Held {
   bytes: number
 }
 
-/** One table of watches: path to connections, with the modes of each, and back. */
+/**
+ * One table of watches. It maps each path to its connections and their modes, and each connection to its
+ * paths.
+ */
 export class WatchIndex {
   readonly #byPath = new Map<string, Map<number, number>>()
   readonly #byConnection = new Map<number, Held>()
   #count = 0
   #bytes = 0
-  /** Number of recursive watches. While there are none, nobody looks at parents. */
+  /** Number of recursive watches. While it is 0, `take` need not check a path's ancestors. */
   #recursive = 0
 
-  /** Pairs of a path and a connection. */
+  /** Number of watches. Each pair of a path and a connection counts once. */
   get count(): number {
     return this.#count
   }
 
-  /** Bytes of the paths of all pairs. */
+  /** Total length of the paths of all watches. */
   get bytes(): number {
     return this.#bytes
   }
@@ -68,7 +71,7 @@ export class WatchIndex {
     this.#count += 1
   }
 
-  /** Ends these modes of one watch. @returns false: there was none of them. */
+  /** Removes these modes from one watch. Returns false if the watch had none of them. */
   remove(path: string, connection: number, modes: number = ALL_MODES): boolean {
     const watchers = this.#byPath.get(path)
     const before = watchers?.get(connection) ?? 0
@@ -99,9 +102,9 @@ export class WatchIndex {
   }
 
   /**
-   * Returns every connection that must hear of a change of this node, once each: its own watchers, whose
-   * one-shot watches are used up, and the recursive ones above it, nearest first. The cost depends on the
-   * depth of the path, not on the number of watches.
+   * Returns the connections to notify of a change of this znode, once each, and removes their one-shot
+   * watches. First come the znode's own watchers, then the recursive watchers of its ancestors, nearest
+   * first. The cost depends on the depth of the path, not on the number of watches.
    */
   take(path: string): ReadonlySet<number> {
     const own = this.#byPath.get(path)

@@ -1,8 +1,8 @@
 /**
- * Watches of one member's connections, in ZooKeeper's two tables: data watches (of getData and exists) and
- * child watches (of getChildren). A persistent watch is in both and stays when it fires; a persistent
- * recursive one is in the data table alone, hears of every node below its own, and never of
- * `children-changed`.
+ * The watches of one member's connections, in ZooKeeper's two tables: data watches (set by getData and
+ * exists) and child watches (set by getChildren). A persistent watch is in both tables, and stays after it
+ * fires. A persistent recursive watch is only in the data table. It fires for every znode below its path, but
+ * never with `children-changed`.
  */
 import { unreachable } from '../../protocol/invariants.ts'
 import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
@@ -22,8 +22,8 @@ export interface WatchNotification {
   readonly type: EventType
   readonly path: string
   /**
-   * Access list of the node; a deleted node keeps the one that it had. `null`: the node has been gone for
-   * long.
+   * ACL of the znode, or its last ACL if it was just deleted. `null` if it was deleted earlier, so that its
+   * ACL is unknown.
    */
   readonly acl: readonly Acl[] | null
 }
@@ -41,7 +41,7 @@ const WATCH_BYTES = 300
 const { standard, persistent, recursive } = WATCH_MODES
 const ANY_MODE = standard | persistent | recursive
 
-/** Where the watches are that each type of removeWatches and checkWatches names. */
+/** For each watcher type of removeWatches and checkWatches: the tables and modes that it refers to. */
 const PLACES: Readonly<Record<WatcherType, readonly { readonly kind: WatchKind; readonly modes: number }[]>> =
   {
     [WATCHER_TYPES.children]: [{ kind: 'child', modes: standard }],
@@ -58,8 +58,8 @@ const PLACES: Readonly<Record<WatcherType, readonly { readonly kind: WatchKind; 
   }
 
 /**
- * The watches of this member's connections. They belong to the connection, not to the session: they end with
- * it, are never carried over, and are no part of the replicated state.
+ * The watches of this member's connections. A watch belongs to a connection, not to a session. It is removed
+ * when the connection closes, and is not replicated.
  */
 export class WatchTable {
   readonly #tables: Tables = { data: new WatchIndex(), child: new WatchIndex() }
@@ -103,13 +103,14 @@ export class WatchTable {
   }
 
   /**
-   * Registers a one-shot watch. The same one again counts once. @returns false: the connection has too many.
+   * Registers a one-shot watch. Registering it twice has no further effect. Returns false if the connection
+   * has too many watches.
    */
   add(kind: WatchKind, path: string, connection: number): boolean {
     return this.#add(kind, path, connection, standard)
   }
 
-  /** Registers a watch that stays. @returns false: the connection has too many. */
+  /** Registers a persistent watch. Returns false if the connection has too many watches. */
   addPersistent(mode: PersistentMode, path: string, connection: number): boolean {
     if (!this.#add('data', path, connection, WATCH_MODES[mode])) return false
     return mode === 'recursive' || this.#add('child', path, connection, persistent)
@@ -126,7 +127,7 @@ export class WatchTable {
     return true
   }
 
-  /** @returns false: there was no such watch. */
+  /** Removes a watch. Returns false if there was no such watch. */
   remove(type: WatcherType, path: string, connection: number): boolean {
     let removed = false
     for (const { kind, modes } of PLACES[type])
@@ -158,8 +159,8 @@ export class WatchTable {
   }
 
   /**
-   * Fires what one change triggers, in ZooKeeper's order: the node's data watches, its child watches, its
-   * parent's. A connection hears once of each trigger and table, however many of its watches match.
+   * Fires the watches for one change, in ZooKeeper's order: the znode's data watches, its child watches, and
+   * then its parent's child watches. A connection gets each event once, even if several of its watches match.
    */
   fire(change: Change, notify: Notify): void {
     const { path, acl, parentAcl } = change
@@ -180,7 +181,7 @@ export class WatchTable {
         tellParent()
         break
       case 'deleted': {
-        // A connection with both watches on the node hears of its end once.
+        // A connection with a data watch and a child watch on the znode gets only one `deleted` event.
         const watchers = new Set([...data.take(path), ...child.take(path)])
         tell(watchers, EVENT_TYPES.deleted, path, acl)
         tellParent()
@@ -192,9 +193,9 @@ export class WatchTable {
   }
 
   /**
-   * Sets the watches of a reconnected client again. It hears at once what changed after `relativeZxid`,
-   * except by persistent watches, which hear of nothing that they missed. @returns false: the connection has
-   * too many, and the client must not believe that all are set.
+   * Restores the watches of a client that has reconnected. One-shot watches fire at once for changes after
+   * `relativeZxid`. Persistent watches do not report missed changes.
+   * @returns false if the connection has too many watches. The client must then not assume that all are set.
    */
   restore(
     tree: ZnodeTree,

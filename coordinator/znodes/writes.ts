@@ -1,6 +1,6 @@
 /**
- * The writes of one transaction. Every check runs against the tree as the writes before it left it; the order
- * of the checks is ZooKeeper's, because clients see which one failed first.
+ * The writes of one transaction. Each write is checked against the tree as the earlier writes left it. The
+ * checks run in ZooKeeper's order, because clients see which check failed first.
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
@@ -126,7 +126,7 @@ export function nextVersion(version: number): number {
   return next === -1 ? 0 : next
 }
 
-/** Deletes what lives with the session and forgets it. */
+/** Deletes a session and its ephemeral znodes. */
 export function endSession(txn: Transaction): void {
   const { tree, session } = txn
   for (const path of [...session.ephemerals]) {
