@@ -2,12 +2,15 @@ import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
 import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
 import { type Identities, identitiesIn, SUPER, withIdentity } from '../znodes/identities.ts'
 
-/** Identities of one connection. All of them travel with each of its writes. */
+/**
+ * Maximum number of identities of one connection. All of them are stored in the log with each of its writes.
+ */
 const IDENTITIES_MAX = 32
 const ID_BYTES_MAX = 1024
 
 /**
- * Adds an identity to those of a connection. Null: the scheme is unknown, or the credentials are empty.
+ * Adds an identity to those of a connection. Returns null if the scheme is unknown, the credentials are
+ * invalid, or the connection has too many identities.
  * @param superDigest - the `user:digest` of an administrator who may do everything.
  */
 export function authenticated(
@@ -15,7 +18,7 @@ export function authenticated(
   { scheme, auth }: Pick<RequestOf<'auth'>, 'scheme' | 'auth'>,
   superDigest: string | null,
 ): Identities | null {
-  if (scheme === 'ip') return identities // every connection shows it from its start
+  if (scheme === 'ip') return identities // every connection already has its `ip` identity
   if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
   const id = digestIdOf(auth ?? new Uint8Array(0))
   if (id.includes('\0')) return null

@@ -10,15 +10,17 @@ import type { Identities } from '../znodes/identities.ts'
 import { argumentBytes, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTraffic } from './traffic.ts'
 
-/** While a connection has so many unsent bytes, no further requests of it are handled. */
+/**
+ * While a connection has more unsent bytes than this, its further requests are not handled (backpressure).
+ */
 const OUTPUT_PAUSE_BYTES = 1024 * 1024
 /**
- * A connection with so many unsent bytes is closed. Only earlier requests and watch events can exceed the
- * pause above.
+ * A connection with more unsent bytes than this is closed. Even a paused connection can reach this, through
+ * watch events and replies to earlier requests.
  */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
-/** Time for the requests of one connection before others have their turn. */
+/** How long we handle one connection's requests before we yield to other connections. */
 const TAKE_MS = 5
 
 /** The part of a `net.Socket` that the listener uses. */
@@ -46,12 +48,16 @@ export interface ListenerPorts {
 }
 
 /**
- * Events of a connection. They come from the socket's events, never from inside a method of the connection.
+ * Callbacks of a connection. They are triggered by the socket's events, never by a call of the connection's
+ * owner.
  */
 export interface ConnectionEvents {
-  /** A four-letter word; `argument` has the bytes that belong to it. */
+  /** A four-letter command has arrived. `argument` holds the bytes that follow it. */
   word(connection: ClientConnection, word: string, argument: Uint8Array): void
-  /** A packet without its length. @throws {JuteError} the connection is then closed. */
+  /**
+   * A packet has arrived, given without its length prefix.
+   * @throws {JuteError} if the packet is malformed. The connection is then closed.
+   */
   packet(connection: ClientConnection, packet: Uint8Array): void
   malformed(connection: ClientConnection, reason: string): void
   /** The socket is closed. */
@@ -64,7 +70,7 @@ interface Greeting {
   readonly number: number
   /** Whether the request had a readOnly flag. The answer must then have one, too. */
   readonly readOnlyAware: boolean
-  /** All identities that the client has shown. */
+  /** All identities that the client has authenticated with. */
   identities: Identities
 }
 
@@ -77,7 +83,7 @@ export class ClientConnection {
   readonly openedMs: number
   readonly shown: readonly Id[]
   greeting: Greeting | null = null
-  /** Whether the client has shown that it belongs to the cluster. */
+  /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
   /** Id of the session; 0n: none yet. */
   session = 0n
@@ -92,12 +98,12 @@ export class ClientConnection {
   /** Packets that wait because of a pause. They come from one read of the socket at most. */
   #packets: Uint8Array[] = []
   #taking = false
-  /** Whether the connection has more packets, but has to let others have their turn. */
+  /** Whether the connection has more packets, but has yielded to other connections. */
   #resting = false
   #pausedByQueue = false
   #output: Uint8Array[] = []
   #outputBytes = 0
-  /** Bytes that the socket has, and the operating system has not taken yet. */
+  /** Bytes written to the socket that the operating system has not accepted yet. */
   #writtenBytes = 0
   #progressMs = 0
   #ended = false
@@ -110,7 +116,7 @@ export class ClientConnection {
     readonly events: ConnectionEvents
     /** Longest packet of the client. */
     readonly packetBytesMax: number
-    /** Counts the memory of this connection among others. */
+    /** Tracks the buffer memory of all connections together. */
     readonly held: HeldBytes
   }) {
     const { socket, ports, events } = options
@@ -144,7 +150,7 @@ export class ClientConnection {
     return this.#outputBytes + this.#writtenBytes > OUTPUT_BYTES_MAX
   }
 
-  /** Time since which no waiting byte has left; `null` if none waits. */
+  /** Time at which the pending output last made progress, or `null` if no output is pending. */
   get stuckSinceMs(): number | null {
     return this.#writtenBytes > 0 ? this.#progressMs : null
   }
@@ -162,7 +168,7 @@ export class ClientConnection {
     }
   }
 
-  /** Size of the incomplete packet, and of unread replies. */
+  /** Bytes buffered for this connection: its incomplete packet and its unsent replies. */
   get heldBytes(): number {
     return this.#splitter.heldBytes + this.#outputBytes + this.#writtenBytes
   }
@@ -186,7 +192,10 @@ export class ClientConnection {
     this.#events.malformed(this, (chunk === undefined ? null : unexpectedTlsIn(chunk)) ?? error.message)
   }
 
-  /** Reads the first four bytes, which may be a word. As a length, a word would be far too long. */
+  /**
+   * Checks whether the first four bytes are a four-letter command. This is unambiguous: as a packet length,
+   * four letters would be far too large.
+   */
   #takeHead(head: Uint8Array): Uint8Array | null {
     this.#head = head
     if (head.length < 4) return null
@@ -203,7 +212,7 @@ export class ClientConnection {
   }
 
   #take(): void {
-    if (this.#taking || this.#resting) return // a reply to what is being taken has ended a pause
+    if (this.#taking || this.#resting) return // a reply can end a pause and re-enter this method
     this.#taking = true
     let taken = 0
     const endMs = this.#ports.timers.nowMs() + TAKE_MS
@@ -242,7 +251,7 @@ export class ClientConnection {
     this.#socket.pause()
   }
 
-  /** Goes on in a later iteration, because the queue has room again. */
+  /** Resumes handling requests in a later iteration, because the queue has room again. */
   resume(): void {
     this.#pausedByQueue = false
     this.#ports.atIterationEnd(() => this.#goOn())
@@ -265,11 +274,13 @@ export class ClientConnection {
   }
 
   /**
-   * Sends the packets of this iteration. Some clients (kazoo) only wait for the socket, although OpenSSL may
-   * still hold a packet that came in the same TLS record as the one before. ZooKeeper therefore writes a
-   * record for each packet. A record of its own for the last packet is enough: until the client has read all
-   * others, the socket has something to read. So at most two writes are under way, because Node.js would join
-   * the third with the second.
+   * Sends the packets of this iteration.
+   *
+   * With TLS, the last packet gets its own TLS record. Some clients (kazoo) only poll the socket, and miss a
+   * packet that OpenSSL has buffered from the same record as the previous packet. ZooKeeper therefore writes
+   * one record per packet. A separate last record is enough: it keeps the socket readable until the client
+   * has read all other packets. At most two writes are in flight, because Node.js would merge a third with
+   * the second.
    */
   flush(): void {
     const isSecure = this.#socket.encrypted === true
@@ -307,8 +318,8 @@ export class ClientConnection {
     const rest = this.#takeOutput()
     this.#ended = true
     this.#packets = []
-    this.#splitter.forget() // it may be a while until the socket is gone
-    this.#socket.resume() // what the client still sends is thrown away, so that its end is seen
+    this.#splitter.forget() // free the buffer now: closing the socket may take a while
+    this.#socket.resume() // discard further input, so that we see the client close
     this.#socket.end(rest)
   }
 

@@ -1,6 +1,6 @@
 /**
- * ZooKeeper's four-letter words: questions of operators and monitors, sent as the first bytes of a
- * connection.
+ * ZooKeeper's four-letter words: admin commands for operators and monitoring tools, sent as the first bytes
+ * of a connection.
  */
 import type { ServerView } from './server-view.ts'
 import {
@@ -16,7 +16,10 @@ import {
   watchSummary,
 } from './word-forms.ts'
 
-/** What words can change: the counters of the listener, and the trace mask, which is only stored. */
+/**
+ * The state that four-letter words can change: the listener's counters, and the trace mask, which is stored
+ * but not used.
+ */
 export interface WordEffects {
   resetServer(): void
   resetConnections(): void
@@ -27,12 +30,12 @@ type Answer = (view: ServerView, effects: WordEffects, argument: Uint8Array) => 
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 const VERSION_LINE = `Zookeeper version: ${VERSION}\n`
-/** The mask that follows `stmk`. */
+/** Size of the trace mask that follows `stmk`. */
 const MASK_BYTES = 8
 /** ZooKeeper's default: requests, server packets, sessions, warnings. */
 export const TRACE_MASK = 306n
 
-/** Words that are answered even without a leader. */
+/** Four-letter words that are answered even without a leader. */
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
@@ -67,23 +70,29 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
   },
 }
 
-/** Words of ZooKeeper that have no answer here. Taken as a length, they would be confusing. */
+/**
+ * ZooKeeper's four-letter words that we do not implement. We still recognise them, because reading them as a
+ * packet length would give a confusing error.
+ */
 const SILENT = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
- * ZooKeeper's default, and two more: clients look for a leader with `isro`, and kazoo reads the version with
- * `envi`.
+ * The four-letter words that are enabled by default. ZooKeeper enables only `srvr`. We add `isro`, with which
+ * clients look for a leader, and `envi`, with which kazoo reads the version.
  */
 export const DEFAULT_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
   FOUR_LETTER_WORDS.includes(word) || SILENT.has(word)
 
-/** Number of bytes that follow a word. */
+/** Number of argument bytes that follow a four-letter word. */
 export const argumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
 
-/** @param allowed - the words that are answered; `*` means all. */
+/**
+ * Returns the answer to a four-letter word.
+ * @param allowed - the enabled words; `*` means all.
+ */
 export function answerTo(
   word: string,
   argument: Uint8Array,

@@ -14,11 +14,11 @@ export class ListenerListener {
   readonly #logger: Logger
   readonly #server: Server
 
-  /** @param tls - null: no TLS. */
+  /** @param tls - the TLS settings, or null for plain TCP. */
   constructor(listener: ZookeeperListener, logger: Logger, tls: NodeTls | null) {
     this.#listener = listener
     this.#logger = logger
-    // The listener decides which connections get a place.
+    // No connection limit is set here: `ZookeeperListener` decides which connections to accept.
     this.#server = createSocketServer({ tls, onSocket: (socket) => this.#onSocket(socket) })
   }
 
@@ -30,7 +30,7 @@ export class ListenerListener {
   }
 
   #onSocket(socket: Socket): void {
-    socket.on('error', () => {}) // `close` follows
+    socket.on('error', () => {}) // a `close` event follows every error
     const connection = this.#listener.accept(socket, isMembersSocket(socket) ? [MEMBER_ID] : [])
     if (connection === null) {
       socket.destroy()

@@ -1,17 +1,19 @@
 /**
- * Places for connections at the ZooKeeper listener. Strangers have a limited number of them. Connections of
- * the cluster need none: otherwise strangers at a server's address could take all places of this address, and
- * its session would expire. No connection has shown anything when it begins. If all places are taken, it is
- * *on trial*: it has a moment to show that it belongs to the cluster, and gets no answers before.
+ * Connection slots of the ZooKeeper listener. Clients from outside the cluster share a limited number of
+ * slots. Processes of the cluster need no slot. Otherwise other clients at a server's address could take all
+ * slots of that address, and the server's session would expire.
+ *
+ * A new connection has not authenticated yet. If no slot is free, it is *on trial*: it has a short time to
+ * authenticate as a process of the cluster, and gets no replies until then.
  */
 import { AddressCounts } from '../../transport/address-counts.ts'
 import type { ClientConnection } from './client-connection.ts'
 
-/** Places for strangers of all addresses. One network may have half of them. */
+/** Total number of slots for clients from outside the cluster. One network may use half of them. */
 const UNAUTHENTICATED_MAX = 10_000
-/** Connections on trial. One more closes the oldest. */
+/** Maximum number of connections on trial. Beyond it, the oldest one is closed. */
 const TRIALS_MAX = 1000
-/** Packets of a connection on trial: its ConnectRequest, and several identities. */
+/** Maximum number of packets from a connection on trial: its ConnectRequest and several auth requests. */
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
@@ -23,12 +25,12 @@ export class ConnectionPlaces {
   /** Connections on trial, with their packets. */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 
-  /** @param perAddressMax - 0: any number. */
+  /** @param perAddressMax - slots per client address; 0 means no limit. */
   constructor(perAddressMax: number) {
     this.#perAddressMax = perAddressMax === 0 ? Number.POSITIVE_INFINITY : perAddressMax
   }
 
-  /** Takes a place for a stranger. @returns false if there is none. */
+  /** Takes a slot for a client from outside the cluster. Returns false if no slot is free. */
   take(connection: ClientConnection): boolean {
     const { address } = connection
     const count = (this.#perAddress.get(address) ?? 0) + 1
@@ -51,14 +53,17 @@ export class ConnectionPlaces {
     return this.#trials.has(connection)
   }
 
-  /** Adds a packet of a connection on trial. @returns all its packets; null if they are too many. */
+  /**
+   * Buffers a packet of a connection on trial. Returns all its packets so far, or null if they exceed the
+   * limits.
+   */
   heard(connection: ClientConnection, packet: Uint8Array): readonly Uint8Array[] | null {
     const packets = this.#trials.get(connection) ?? []
     packets.push(packet)
     return packets.length > TRIAL_PACKETS_MAX || packet.length > TRIAL_PACKET_BYTES_MAX ? null : packets
   }
 
-  /** Frees the place of a connection that belongs to the cluster or is closed. */
+  /** Frees the slot of a connection that has closed, or has authenticated as a process of the cluster. */
   free(connection: ClientConnection): void {
     this.#trials.delete(connection)
     if (!this.#strangers.delete(connection)) return

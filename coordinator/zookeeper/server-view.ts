@@ -14,15 +14,15 @@ export interface ServerFacts {
   readonly nodeCount: number
   readonly ephemeralsCount: number
   readonly sessionCount: number
-  /** Size of all paths and data, some seconds ago. */
+  /** Size of all paths and data. The value may be a few seconds old. */
   readonly dataBytes: number
-  /** Number of leaders that this coordinator has followed or been. */
+  /** Number of leaders that this coordinator has seen, including itself. */
   readonly elections: number
   /** Number of log entries that are not in a snapshot yet. */
   readonly logEntries: number
   readonly snapshotZxid: number
   readonly upMs: number
-  /** Only the leader knows this. */
+  /** Number of followers, and how many are up to date. Null unless this coordinator is the leader. */
   readonly followers: { readonly count: number; readonly synced: number } | null
 }
 
@@ -33,7 +33,7 @@ export interface ProcessFacts {
   /** Size of snapshots and log on the disk. */
   dataBytes(): number
   logBytes(): number
-  /** File descriptors of this process; null if the system does not tell. */
+  /** File descriptors of this process, or null if the operating system does not report them. */
   fileDescriptors(): { readonly open: number; readonly max: number } | null
 }
 
@@ -48,7 +48,7 @@ export const NO_PROCESS_FACTS: ProcessFacts = {
 export interface ConnectionView {
   /** `address:port`. */
   readonly remote: string
-  /** Time of the process's monotonic clock. */
+  /** When the connection was opened, by the process's monotonic clock. */
   readonly openedMs: number
   readonly isReading: boolean
   readonly greeting: { readonly number: number } | null

@@ -56,7 +56,7 @@ export interface ListenerServices {
   nextConnection(): number | null
   passwordOf(session: bigint): Uint8Array
   isPasswordOf(session: bigint, password: Uint8Array | null): boolean
-  /** Data for four-letter words that the listener does not have itself. */
+  /** The data for four-letter words that the listener does not have itself. */
   view(): Omit<ServerView, 'connections' | 'traffic'>
   /** Announces that the listener has output for the end of this iteration. */
   touched(): void
@@ -64,11 +64,14 @@ export interface ListenerServices {
 
 export interface ListenerLimits {
   readonly sessionTimeout: { readonly minMs: number; readonly maxMs: number }
-  /** Connections of one address; 0: any number. Those with a `trusted` identity do not count. */
+  /**
+   * Maximum number of connections per address; 0 means no limit. Connections with a `trusted` identity do not
+   * count.
+   */
   readonly maxClientConnections: number
   /** Longest packet (`jute.maxbuffer`). */
   readonly packetBytesMax: number
-  /** Words that are answered; `*` means all. */
+  /** The enabled four-letter words; `*` means all. */
   readonly fourLetterWords: readonly string[]
   readonly slowClientMs: number
   /**
@@ -76,11 +79,11 @@ export interface ListenerLimits {
    * one.
    */
   readonly sessionsMax: number
-  /** Memory for unfinished requests and unread replies of all connections together. */
+  /** Memory limit for the incomplete requests and unsent replies of all connections together. */
   readonly heldBytesMax: number
-  /** `user:digest` of an administrator who may do everything; `null`: there is none. */
+  /** `user:digest` of an administrator who may do everything, or `null` if there is none. */
   readonly superDigest: string | null
-  /** Identities that only processes of the cluster and its operators can show. */
+  /** Identities that only the cluster's processes and its operators can authenticate with. */
   readonly trusted: readonly Id[]
   /** Whether clients may create TTL znodes. */
   readonly extendedTypesEnabled: boolean
@@ -95,9 +98,9 @@ interface ListenerOptions {
 
 /** Time for a new connection to send its ConnectRequest. */
 const GREETING_MS = 10_000
-/** Time for a connection without a place to show that it belongs to the cluster. */
+/** Time for a connection without a slot to authenticate as a process of the cluster. */
 const TRIAL_MS = 2_000
-/** Time for a closed connection to read the rest. */
+/** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
 const NO_PASSWORD = new Uint8Array(16)
@@ -109,7 +112,7 @@ export class ZookeeperListener {
   readonly #sockets = new Set<ClientConnection>()
   /** Connections with a ConnectRequest, by their number in the request queue. */
   readonly #connections = new Map<number, ClientConnection>()
-  /** Closed connections with unsent bytes, and the time at which they are given up. */
+  /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
   readonly #places: ConnectionPlaces
   readonly #held: HeldBytes
@@ -143,9 +146,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Takes a new connection.
+   * Accepts a new connection.
    * @param shown - identities that are known before the client sends anything.
-   * @returns null if this address has too many connections. Close it then.
+   * @returns null if this address has too many connections. The caller must then close the socket.
    */
   accept(socket: ClientSocket, shown: readonly Id[] = []): ClientConnection | null {
     const { ports, limits } = this.#options
@@ -178,7 +181,7 @@ export class ZookeeperListener {
     return this.#isTrusted(identities) ? withIdentity(identities, SUPER) : identities
   }
 
-  /** Gives a connection of the cluster its place. */
+  /** Marks a connection as belonging to the cluster, and frees its slot. */
   #admit(connection: ClientConnection): void {
     connection.isTrusted = true
     this.#places.free(connection)
@@ -219,17 +222,17 @@ export class ZookeeperListener {
   }
 
   /**
-   * Handles a packet of a connection without a place. It gets one, and its answers, when it has shown an
-   * identity of the cluster. Our clients do so right after the ConnectRequest.
+   * Handles a packet of a connection that got no slot. Its packets are buffered until it authenticates as a
+   * process of the cluster. Our own clients do so right after the ConnectRequest.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
     const packets = this.#places.heard(connection, packet)
     if (packets === null) return connection.destroy()
-    if (packets.length === 1) return // the ConnectRequest
+    if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
     const identities = authenticated(NOBODY, decoded.request, this.#options.limits.superDigest)
-    if (identities === null || !this.#isTrusted(identities)) return // it may show another one
+    if (identities === null || !this.#isTrusted(identities)) return // it may send another identity
     this.#admit(connection)
     for (const held of packets) this.#onPacket(connection, held)
   }
@@ -268,9 +271,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Whether this write may enlarge the tree beyond its limit. A tree that exceeds the memory of one
-   * coordinator exceeds that of all, and they could not even restart. Only the cluster itself may go on: the
-   * chains depend on its znodes, which need little memory.
+   * Whether this request is allowed when the tree has reached its memory limit. A tree that is too large for
+   * one coordinator is too large for all, and they could not even restart. Only the cluster itself may still
+   * add data: the chains depend on its znodes, which need little memory.
    */
   #mayGrow({ isTrusted }: ClientConnection, request: Request): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
@@ -371,8 +374,8 @@ export class ZookeeperListener {
   }
 
   /**
-   * Finds the connection for a reply. Null: it is closed, or has too many unread replies; then the reply is
-   * not even encoded.
+   * Returns the connection for a reply, or null if it is closed or has too many unsent replies. In that case
+   * the reply is not even encoded.
    */
   #taker(number: number): ClientConnection | null {
     const connection = this.#connections.get(number)
@@ -422,7 +425,7 @@ export class ZookeeperListener {
     this.#dirty.clear()
   }
 
-  /** Closes one connection and writes one line into the log. */
+  /** Closes a connection and logs the reason. */
   #giveUp(connection: ClientConnection, reason: string): void {
     this.#options.logger.warn({ remote: connection.remote, reason }, 'client connection closed')
     connection.destroy()

@@ -4,7 +4,7 @@
 import type { OpName } from '../../protocol/zookeeper/ops.ts'
 import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
 
-/** ZooKeeper's names in the field `lop`. */
+/** ZooKeeper's abbreviations of operations, for the field `lop` (last operation) of `cons`. */
 const SHORT_NAMES: Partial<Record<OpName, string>> = {
   create: 'CREA',
   create2: 'CREA',
@@ -39,12 +39,12 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
 /** A request without an answer. They are kept in the order of their arrival. */
 interface Waiting {
   readonly xid: number
-  /** `null`: the request could not be read. */
+  /** The operation, or `null` if the request could not be decoded. */
   readonly op: OpName | null
   readonly sinceMs: number
 }
 
-/** The numbers of one connection. Times are those of the process's monotonic clock. */
+/** The counters of one connection. Times come from the process's monotonic clock. */
 export class ConnectionTraffic {
   received = 0
   sent = 0
@@ -56,7 +56,7 @@ export class ConnectionTraffic {
   lastLatencyMs = 0
   readonly latency = new Latency()
   #waiting: Waiting[] = []
-  /** Number of answered requests at the front of `#waiting`, which are removed now and then. */
+  /** Number of answered requests at the front of `#waiting`. They are removed in batches. */
   #answered = 0
 
   get outstanding(): number {
@@ -100,7 +100,7 @@ export class ConnectionTraffic {
     return next
   }
 
-  /** Sets all numbers to zero. Unanswered requests stay. */
+  /** Resets all counters. Unanswered requests are still tracked. */
   reset(): void {
     this.received = 0
     this.sent = 0
@@ -113,7 +113,7 @@ export class ConnectionTraffic {
   }
 }
 
-/** The numbers of all connections since the listener opened, or since the last reset. */
+/** The counters of all connections since the listener opened, or since the last reset. */
 export class ListenerTraffic {
   received = 0
   sent = 0

@@ -40,7 +40,7 @@ export function serverLines(view: ServerView): string {
   ].join('\n')
 }
 
-/** The beginning of a connection's line, in both formats. */
+/** The start of a connection's line, which `stat` and `cons` have in common. */
 function briefly({ remote, isReading, traffic }: ConnectionView): string {
   const { outstanding: queued, received, sent } = traffic
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
@@ -139,7 +139,7 @@ export function watchSummary({ watches }: ServerView): string {
   return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
 }
 
-/** Watches by session. This may be long. */
+/** Lists the watches by session. The output may be long. */
 export function watchesByConnection({ watches, connections }: ServerView): string {
   const lines: string[] = []
   for (const { greeting, session } of connections) {
@@ -151,7 +151,7 @@ export function watchesByConnection({ watches, connections }: ServerView): strin
   return [...lines, ''].join('\n')
 }
 
-/** Watches by path. This may be long. */
+/** Lists the watches by path. The output may be long. */
 export function watchesByPath({ watches, connections }: ServerView): string {
   const byPath = new Map<string, string[]>()
   for (const { greeting, session } of connections) {
