@@ -18,7 +18,7 @@ export class Clients {
   readonly requests: Request[] = []
   #events = 0
 
-  /** Lets the first client ask that is not waiting for an answer. */
+  /** Starts a request from the first client that is not waiting for an answer. */
   ask(at: string, key: string, isPut: boolean): Request {
     let number = 1
     while (this.requests.some((request) => request.client === `c${number}` && isWaiting(request))) number++
@@ -46,7 +46,7 @@ export class Clients {
     return Object.assign(request, { state, value, returned: ++this.#events })
   }
 
-  /** The replica of these requests has crashed. They may have taken effect all the same. */
+  /** Marks the open requests at a crashed replica as lost. They may still have been executed. */
   lose(at: string): void {
     for (const request of this.requests)
       if (request.at === at && request.state === 'open') request.state = 'lost'

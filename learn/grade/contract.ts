@@ -1,13 +1,13 @@
 /**
- * What a student's file must export, and what it is given. docs/labs says the same in words. The skeletons
- * repeat these types, so that they import nothing.
+ * The types that a student's file must export, and those that it receives. docs/labs describes them in words.
+ * The skeleton files repeat these types, so that they need no import.
  */
 
 export interface Config {
   readonly epoch: number
   /** The head comes first. */
   readonly members: readonly string[]
-  /** Lab 3: this replica receives what the tail holds, and is the next tail. */
+  /** Lab 3: the replica that is copying the tail's data and will be the next tail. */
   readonly joining: string | null
 }
 
@@ -18,7 +18,7 @@ export interface Out {
   reply(request: number, value: string | null): void
   /** Lab 3: refuses a request, because another replica must be asked. */
   refuse(request: number): void
-  /** Lab 3: the joiner reports that it holds all that the tail held, in this epoch. */
+  /** Lab 3: the joining replica reports that it has copied all of the tail's data in this epoch. */
   caughtUp(epoch: number): void
 }
 
@@ -55,11 +55,11 @@ export interface AppendEntries {
 
 export interface AppendReply {
   readonly success: boolean
-  /** A success names the last index up to which the follower is known to agree. */
+  /** Set on success: the last index up to which the follower's log is known to match the leader's. */
   readonly match?: number
   /**
-   * A refusal names the term of the follower's entry at `prevIndex` (null where it has none), the index
-   * where that term begins, and the length of its log.
+   * Set on a refusal: the term of the follower's entry at `prevIndex` (null if there is no such entry), the
+   * index where that term begins, and the length of the follower's log.
    */
   readonly conflict?: { readonly xTerm: number | null; readonly xIndex: number; readonly xLen: number }
 }

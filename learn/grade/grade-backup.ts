@@ -1,6 +1,6 @@
 /**
- * Lab 4: a leader and a follower have logs that differ as Raft's can. The grader counts the rounds until they
- * agree, and checks that nothing is lost.
+ * Grades lab 4, in which the logs of a Raft leader and a follower differ. The grader counts the round trips
+ * until the logs are equal, and checks that no entry is lost.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
@@ -17,11 +17,11 @@ interface Pair {
 /** The state of both members between two steps. */
 export interface BackupMoment extends Pair {
   readonly nextIndex: number
-  /** The one message that is on its way. */
+  /** The message that is in flight. There is at most one. */
   readonly waiting: { readonly move: Move & { readonly type: 'deliver' }; readonly text: string } | null
 }
 
-/** The lecture's three cases, and two logs that agree. */
+/** The three cases of fast log backup from the lecture, and one case in which the logs already agree. */
 export const CASES = [
   { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
   { leader: [4, 6, 6, 6], follower: [4, 4, 4] },
@@ -46,7 +46,7 @@ class BackupRecord extends RunRecord {
   }
 }
 
-/** The fixed cases come first, then random logs, short ones first. */
+/** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
 export function backupRuns(student: Student): (() => Promise<BackupRecord>)[] {
   const pairs = [
     ...CASES.map(({ leader, follower }) => pairOf(leader, follower)),
@@ -96,7 +96,7 @@ async function converge(student: Student, record: BackupRecord): Promise<boolean
   return isSame(log, leader)
 }
 
-/** An old message arrives once more. It agrees with the log, and must remove nothing from it. */
+/** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
 async function repeatOldMessage(student: Student, record: BackupRecord): Promise<void> {
   const log = record.now.follower
   record.note('The logs agree, but an old message is still on its way')
@@ -139,8 +139,8 @@ function messageAt(leader: readonly LogEntry[], nextIndex: number): AppendEntrie
 }
 
 /**
- * Most rounds that are allowed: one refusal for each term that only the follower has, one for a log that is
- * too short, one where a shared term goes on in one log, and then the success.
+ * Returns the maximum number of round trips. It allows one refusal for each term that only the follower has,
+ * one for a log that is too short, one for a shared term that is longer in one log, and the final success.
  */
 function roundsAllowed({ leader, follower }: Pair): number {
   const shared = sharedLength(leader, follower)
@@ -157,7 +157,7 @@ const pairOf = (leader: readonly number[], follower: readonly number[]): Pair =>
   follower: entriesOf(follower, 'F', leader),
 })
 
-/** Entries with the same index and term are the same. */
+/** Creates log entries from a list of terms. Entries with the same index and term are equal in both logs. */
 const entriesOf = (terms: readonly number[], who: string, leader: readonly number[]): LogEntry[] =>
   terms.map((term, i) => ({
     term,
@@ -165,8 +165,8 @@ const entriesOf = (terms: readonly number[], who: string, leader: readonly numbe
   }))
 
 /**
- * Makes two logs that share a beginning. After that no term is in both: a term has one leader, and its
- * entries form one run in one log.
+ * Creates two logs with a common prefix. After the prefix no term occurs in both logs, because a term has one
+ * leader, whose entries are consecutive in one log.
  */
 function randomPair(rng: Rng, length: number): Pair {
   const shared: number[] = []
@@ -177,7 +177,7 @@ function randomPair(rng: Rng, length: number): Pair {
   }
   const leader = [...shared]
   const follower = [...shared]
-  // The last shared term may go on in one of the logs.
+  // One of the logs may have more entries of the last shared term.
   const goesOn = rng.below(3)
   for (let i = rng.below(3); i > 0 && goesOn < 2 && shared.length > 0; i--)
     (goesOn === 0 ? leader : follower).push(term)
@@ -186,7 +186,7 @@ function randomPair(rng: Rng, length: number): Pair {
     const log = rng.below(2) === 0 ? leader : follower
     for (let i = 1 + rng.below(3); i > 0; i--) log.push(term)
   }
-  // The leader was elected after all of them, and has begun a term of its own.
+  // The leader was elected after all these terms, and has an entry of its own term.
   leader.push(term + 1)
   return pairOf(leader, follower)
 }

@@ -38,7 +38,8 @@ export async function randomRun(
   }
   const next = (): Move | undefined => {
     const { arrivals, changes, config } = world
-    // Each new epoch of lab 3 brings more requests, so that some of them meet every change.
+    // In lab 3, each new epoch allows more requests, so that every reconfiguration overlaps with some
+    // requests.
     const allowed = student.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
@@ -66,10 +67,10 @@ export async function randomRun(
 }
 
 /**
- * Makes some links slow for an epoch, and lets most replicas learn of it late. Many mistakes show only when
- * a whole write overtakes one message.
+ * Slows some links down for one epoch, and delays the new configuration for most replicas. Many bugs appear
+ * only when a whole write completes while one message is delayed.
  *
- * @returns a function that says whether something may arrive now.
+ * @returns a function that tells whether a message or configuration may arrive now.
  */
 function delays(rng: Rng): (move: Move, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
@@ -80,7 +81,7 @@ function delays(rng: Rng): (move: Move, epoch: number) => boolean {
   }
 }
 
-/** Leaves out every move that is not needed to violate the property. */
+/** Shrinks a failed run: removes every move that is not needed to violate the property. */
 export async function shorten(student: Student, property: PropertyId, found: Violation): Promise<Violation> {
   if (found.steps.length > SHORTENED_STEPS_MAX) return found
   let shortest = found

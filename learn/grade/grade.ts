@@ -1,4 +1,4 @@
-/** Grades a student's code by many runs, each property by itself. */
+/** Grades a student's code in many runs. Each property gets its own result. */
 import type { Verdict } from '../../sim/checker/verdict.ts'
 import { LABS, type LabNumber } from './contract.ts'
 import { backupRuns } from './grade-backup.ts'
@@ -16,9 +16,9 @@ interface Score {
 interface GradedProperty extends Score {
   readonly id: PropertyId
   readonly text: string
-  /** Why it failed; null if it passed. */
+  /** The reason why the property failed, or null if it passed. */
   readonly detail: string | null
-  /** The shortest run that violated it; empty if none did. */
+  /** The shortest run that violated the property. Empty if no run did. */
   readonly steps: readonly Step[]
 }
 
@@ -86,7 +86,7 @@ export async function gradeStudent(
 export const violatedIn = ({ properties }: Grade): GradedProperty[] =>
   properties.filter(({ steps }) => steps.length > 0)
 
-/** A step, and indented below it what the replica printed and did. */
+/** Formats a step, with the replica's output and effects indented below it. */
 export const stepLines = ({ text, printed, effects }: Step): string[] => [
   text,
   ...[...printed, ...effects].map((line) => `  ${line}`),

@@ -1,4 +1,4 @@
-/** Runs a student's file, with one process for each replica. The processes serve one run after the other. */
+/** Runs a student's file, with one process for each replica. The processes are reused for all runs. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

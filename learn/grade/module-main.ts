@@ -3,7 +3,8 @@ import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { type Exports, labOf, moduleReplica } from './module-replica.ts'
 
-// Node would keep output back when a pipe is full, and the grader would show it beside a later step.
+// Write synchronously. Otherwise Node buffers output when a pipe is full, and the grader would attribute it
+// to a later step.
 for (const stream of [process.stdout, process.stderr])
   (stream as { _handle?: { setBlocking?(blocks: boolean): void } })._handle?.setBlocking?.(true)
 
@@ -13,7 +14,7 @@ const write = (line: string) => void toGrader(`${line}\n`)
 Object.assign(console, new console.Console({ stdout: process.stderr, colorMode: false }))
 process.stdout.write = process.stderr.write.bind(process.stderr)
 
-// Only an error that is not caught makes Node print the line with the mistake.
+// Do not catch errors here. Node prints the faulty source line only for an uncaught error.
 const student = (await import(pathToFileURL(process.argv[2] ?? '').href)) as Exports
 try {
   write(JSON.stringify({ type: 'hello', lab: labOf(student) }))

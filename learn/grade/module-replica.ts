@@ -1,4 +1,4 @@
-/** Lets the exports of a JavaScript or TypeScript file speak the protocol of programs. */
+/** Adapts the exports of a JavaScript or TypeScript file to the grader's line protocol. */
 import {
   type CreateReplica,
   type LabNumber,
@@ -24,7 +24,7 @@ export function labOf(student: Exports): LabNumber {
   return lab
 }
 
-/** @returns a function that takes the line of an event, and writes the lines of its effects. */
+/** @returns a function that handles one event line and writes one line for each effect. */
 export function moduleReplica(student: Exports, write: (line: string) => void): (line: string) => void {
   const code = student as unknown as StudentBackup & { readonly createReplica: CreateReplica }
   const emit = (effect: Effect) => write(JSON.stringify(effect, onlyJson))

@@ -1,4 +1,7 @@
-/** One process of a student's program. Whatever it does, every turn ends, and says what went wrong. */
+/**
+ * One process of a student's program. The handling of an event (a turn) always ends, even if the program
+ * hangs or crashes. The result then contains the error.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { type Effect, endsTurn, readEffect, type StudentEvent, shortened, type Turn } from './protocol.ts'
@@ -14,11 +17,11 @@ export class Program {
   #characters = 0
   /** Why the process has ended; null while it runs. */
   #death: string | null = null
-  /** Ends the turn. Null: no turn is under way. */
+  /** Ends the wait for the current event's effects. Null if no event is being handled. */
   #wake: (() => void) | null = null
 
   constructor([program = '', ...args]: readonly string[]) {
-    // It gets a process group of its own, so that a script can be ended together with what it has started.
+    // The child gets its own process group, so that a script can be killed together with its subprocesses.
     this.#child = spawn(program, args, { detached: true })
     this.#child.on('error', ({ message }) =>
       this.end(`cannot be started (${message}). Is its interpreter installed?`),
@@ -30,7 +33,7 @@ export class Program {
           : `ended with ${signal ?? `status ${status}`}.`,
       ),
     )
-    this.#child.stdin.on('error', () => {}) // the end of the process is reported instead
+    this.#child.stdin.on('error', () => {}) // the exit of the process is reported instead
     this.#child.stdout.setEncoding('utf8').on('data', (text: string) => this.#onOutput(text))
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#printed += text
@@ -38,7 +41,7 @@ export class Program {
     })
   }
 
-  /** @param event - null: waits for the first line, in which the program names its lab. */
+  /** @param event - null to wait for the program's first line, which names its lab. */
   async turn(event: StudentEvent | null, timeoutMs: number): Promise<Turn> {
     const timer = setTimeout(() => this.end(lateText(event, timeoutMs)), timeoutMs)
     if (this.#death === null)
@@ -47,8 +50,8 @@ export class Program {
         if (event !== null) this.#child.stdin.write(`${JSON.stringify(event)}\n`)
       })
     clearTimeout(timer)
-    // Text printed before its last effect is in the other pipe by now. A whole round of the event loop
-    // reads it, so that it stands beside this step and not the next.
+    // Text that the program printed before its last effect is already in the stderr pipe. Wait for one full
+    // iteration of the event loop to read it, so that it is attributed to this step and not the next.
     await nextLoop()
     await nextLoop()
     if (this.#death !== null) this.#effects.push({ type: 'error', text: this.#death })

@@ -1,4 +1,4 @@
-/** The properties that are graded. The points are those of labs 1 to 4, and each lab has 100. */
+/** The graded properties, each with its points in labs 1 to 4. Each lab has 100 points in total. */
 export const PROPERTIES = {
   runs: { text: 'The code runs without an error', points: [5, 5, 5, 5] },
   quiet: { text: 'The network becomes quiet', points: [5, 5, 5, 0] },

@@ -1,4 +1,4 @@
-/** The lines between the grader and a student's replica. docs/labs/protocol.md describes them. */
+/** The line protocol between the grader and a student's replica. docs/labs/protocol.md describes it. */
 import type { AppendEntries, AppendReply, Config, LabNumber, LogEntry, Version } from './contract.ts'
 
 export type StudentEvent =
@@ -26,20 +26,22 @@ export type Effect =
   | { readonly type: 'next-index'; readonly nextIndex: number }
   | { readonly type: 'error'; readonly text: string }
 
-/** Everything that a replica did about one event. */
+/** Everything that a replica did in response to one event. */
 export interface Turn {
   /** The last effect is the one that ended the turn. */
   readonly effects: readonly Effect[]
-  /** The lines of its console. */
+  /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]
-  /** Whether its process has ended, or had to be ended. The last effect is then an error that says why. */
+  /**
+   * True if the replica's process has exited or was killed. The last effect is then an error with the reason.
+   */
   readonly isDead: boolean
 }
 
 /** The code that a student has handed in. */
 export interface Student {
   readonly lab: LabNumber
-  /** Gives an event to the replica of this name. Only one turn may be under way. */
+  /** Sends an event to the named replica. Only one event may be in progress at a time. */
   turn(name: string, event: StudentEvent): Promise<Turn>
 }
 
@@ -90,7 +92,7 @@ const FIELDS: Readonly<Record<Effect['type'], Readonly<Record<string, Rule>>>> =
   error: { text: [isText, 'a string'] },
 }
 
-/** Reads a line of a replica. @returns its effect, or words that say what is wrong with it. */
+/** Parses one output line of a replica. @returns the effect, or an error message. */
 export function readEffect(line: string): Effect | string {
   let effect: unknown
   try {
@@ -108,7 +110,7 @@ export function readEffect(line: string): Effect | string {
 
 const CHARACTERS_MAX = 400
 
-/** Makes a student's line fit for a terminal: short, and without control characters. */
+/** Prepares a student's line for a terminal: truncates it and removes control characters. */
 export const shortened = (line: string): string =>
   line.slice(0, CHARACTERS_MAX).replace(/[\0-\x08\n-\x1f\x7f-\x9f]/g, '?') +
   (line.length > CHARACTERS_MAX ? '…' : '')

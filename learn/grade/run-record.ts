@@ -3,7 +3,7 @@ import type { Verdict } from '../../sim/checker/verdict.ts'
 import type { PropertyId } from './properties.ts'
 import { type Effect, endsTurn, type Turn } from './protocol.ts'
 
-/** Something that a seed, or a student at the board, lets happen at one replica. */
+/** One event at one replica. The grader chooses it at random, or a student chooses it on the board. */
 export type Move = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
@@ -34,9 +34,12 @@ export class RunRecord {
   readonly steps: Step[] = []
   /** The first violation of each property. The run goes on after most of them. */
   readonly violations = new Map<PropertyId, Violation>()
-  /** Whether the code did its work to the end. Only such a run shows that a property holds. */
+  /** True if the student's code completed the run. Only a complete run can show that a property holds. */
   isComplete = false
-  /** Whether the code crashed, hung or never stopped sending. Hundreds of such runs would take too long. */
+  /**
+   * True if the code crashed, hung or never stopped sending. Grading then stops, because hundreds of such
+   * runs would take too long.
+   */
   endsGrading = false
 
   get isBroken(): boolean {
@@ -56,7 +59,10 @@ export class RunRecord {
       this.violations.set(property, { detail, steps: [...this.steps], verdict })
   }
 
-  /** Notes what a replica printed. @returns its last effect; null unless that has the wanted type. */
+  /**
+   * Records a replica's output. @returns its last effect, or null if that effect has another type than
+   * `type`.
+   */
   endOf<Type extends Effect['type']>(who: string, turn: Turn, type: Type): (Effect & { type: Type }) | null {
     this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))
     this.endsGrading ||= turn.isDead

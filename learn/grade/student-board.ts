@@ -1,6 +1,7 @@
 /**
- * Answers the page of `catenary lab board`. The page keeps a list of moves, and each request replays them
- * from the start. So it can go back, and can try the same moves with a changed file, in any language.
+ * The backend of the page of `catenary lab board`. The page keeps a list of moves, and each request replays
+ * them from the start. So the page can step back, and can repeat the moves with a changed file in any
+ * language.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Request } from './clients.ts'
@@ -38,7 +39,7 @@ export interface BoardAnswers {
   /** Reads the file again, and grades it. */
   readonly load: Grade
   readonly replay: BoardState
-  /** Makes up a run, as the grader does. */
+  /** Generates a random run, as the grader does. */
   readonly random: readonly Step[]
 }
 
@@ -51,13 +52,15 @@ export class StudentBoard {
   #queue: Promise<unknown> = Promise.resolve()
   #seed = 0
 
-  /** @param seeds - the number of runs of each size for the grade. Default: as many as the grader makes. */
+  /** @param seeds - the number of runs of each size for the grade. Default: the grader's number. */
   constructor(load: () => Promise<LoadedStudent>, seeds?: number) {
     this.#seeds = seeds
     this.#load = load
   }
 
-  /** Starts the file as it is now. @throws {NotGradable} it cannot be shown. */
+  /**
+   * Starts the current version of the student's file. @throws {NotGradable} the board cannot show the file.
+   */
   async open(): Promise<LoadedStudent> {
     this.close()
     this.#student = await this.#load()
@@ -69,7 +72,7 @@ export class StudentBoard {
     this.#student = null
   }
 
-  /** Answers one request after the other, because all of them use the same processes. */
+  /** Handles requests one at a time, because all of them use the same processes. */
   answer(payload: unknown): Promise<BoardAnswers[keyof BoardAnswers]> {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
@@ -105,7 +108,7 @@ async function replay(world: World, moves: readonly unknown[]): Promise<BoardSta
   }
 }
 
-/** Lab 4 has one message on its way at a time, so the first move decides the whole run. */
+/** Lab 4 has only one message in flight at a time, so the first move determines the whole run. */
 async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): Promise<BackupState> {
   const runs = backupRuns(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()

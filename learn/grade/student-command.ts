@@ -15,7 +15,7 @@ const NODE = [
 ]
 
 /**
- * @param directory - an empty one, for what is compiled.
+ * @param directory - an empty directory for the compiler's output.
  * @throws {NotGradable} the file does not exist, or cannot be compiled.
  */
 export function commandFor(file: string, directory: string): readonly string[] {
@@ -66,8 +66,8 @@ function withoutTypes(path: string, directory: string): string {
   // TypeScript before version 6 does not have this option, and does not need it.
   if (emitted() === undefined) stdout = run([]).stdout
   const made = emitted()
-  // The compiler writes a script even for a file that it could only read in part. Errors of syntax have the
-  // numbers from 1000 to 1999. Errors of types do not matter here.
+  // The compiler emits a script even for a file with syntax errors, so look for their codes: 1000 to 1999.
+  // Type errors do not matter here.
   const isBroken = /error TS1\d{3}:/.test(stdout)
   if (made === undefined || isBroken) throw new NotGradable(`TypeScript cannot read it:\n${stdout.trim()}`)
   writeFileSync(script, readFileSync(join(directory, made), 'utf8'))

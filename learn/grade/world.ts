@@ -1,6 +1,7 @@
 /**
- * A small network of a student's replicas: FIFO links, a crash and new configurations, one move at a time.
- * All properties are checked after each move, so a run by hand is checked exactly as a run of the grader.
+ * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
+ * advances one move at a time. All properties are checked after each move, so a manual run gets the same
+ * checks as a run of the grader.
  */
 import { unreachable } from '../../protocol/invariants.ts'
 import { check } from '../../sim/checker/check.ts'
@@ -12,15 +13,15 @@ import { type Move, RunRecord } from './run-record.ts'
 export interface WorldNode {
   readonly name: string
   alive: boolean
-  /** The newest epoch that it has learnt of. */
+  /** The newest epoch that this replica knows. */
   epoch: number
-  /** Its place in that epoch. */
+  /** The replica's position in the chain in that epoch. */
   role: 'head' | 'middle' | 'tail' | 'joining'
   log: readonly number[]
   versions: readonly Version[]
-  /** The configurations that are on their way to it. */
+  /** The configurations in flight to this replica. */
   readonly configs: Config[]
-  /** The messages that are on their way to it, oldest first. */
+  /** The messages in flight to this replica, oldest first. */
   inbox: { readonly from: string; readonly message: unknown }[]
 }
 
@@ -82,7 +83,7 @@ export class World {
     return this.record.isBroken ? [] : [...this.arrivals, ...this.requests, ...this.changes]
   }
 
-  /** Makes a move of another run, if it is possible here. @returns whether it was. */
+  /** Repeats a move from another run, if it is possible in this run. @returns whether it was possible. */
   async repeat(wanted: unknown): Promise<boolean> {
     const fields = Object(wanted) as Readonly<Record<string, unknown>>
     const move = this.possible.find((one) =>
@@ -98,7 +99,7 @@ export class World {
     return type === 'put' ? at === members[0] : this.#student.lab === 2 || at === members.at(-1)
   }
 
-  /** Makes one of the moves that are possible now. */
+  /** Executes one of the moves that are possible now. */
   async make(move: Move): Promise<void> {
     await this.#perform(move)
     if (this.record.isBroken) return
@@ -176,7 +177,7 @@ export class World {
     this.#decide({ members: this.config.members.filter((name) => name !== at), joining: null })
   }
 
-  /** The manager decides on a configuration, which reaches each replica at a time of its own. */
+  /** The manager decides on a new configuration. Each replica receives it at a different time. */
   #decide(next: Omit<Config, 'epoch'>): void {
     this.config = { epoch: this.config.epoch + 1, ...next }
     for (const node of this.nodes) if (node.alive) node.configs.push(this.config)
@@ -249,7 +250,7 @@ export class World {
       this.record.violate('once', `${name} ${state} #${id}, for which no client was waiting`)
     if (state === 'refused' && this.#student.lab !== 3)
       this.record.violate('answered', `${name} refused #${id}, which is allowed only in lab 3`)
-    // The answer to a put cannot contradict anything that was answered before it.
+    // A successful put needs no check: it cannot contradict any earlier answer.
     if (isRead || (state === 'refused' && request?.put !== null)) this.#checkHistory()
   }
 

@@ -1,4 +1,4 @@
-/** One question to an http listener. */
+/** Sends one request to the http listener of a process. */
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
@@ -10,7 +10,7 @@ export interface Answer {
 }
 
 const WHO = 'it asks who we are: give --secret-file, or --user and --password-file'
-/** More than any process of a cluster says of itself. */
+/** Maximum size of a response. No process of a cluster sends this much. */
 const BYTES_MAX = 4 * 1024 * 1024
 
 export interface StatusRequest {
@@ -18,13 +18,13 @@ export interface StatusRequest {
   readonly address: string
   readonly path: string
   readonly timeoutMs: number
-  /** The header of that name; null: nothing is said of who asks. */
+  /** The value of the Authorization header, or null to send none. */
   readonly authorization: string | null
-  /** Null: in plain. */
+  /** Null means plain http. */
   readonly tls: TlsOptions | null
 }
 
-/** Asks an http listener. It never fails and never hangs: whatever goes wrong is the answer's `error`. */
+/** Sends a GET request. It never throws and never hangs: any failure is returned in the answer's `error`. */
 export function ask({ address, path, timeoutMs, authorization, tls }: StatusRequest): Promise<Answer> {
   return new Promise((resolve) => {
     let text = ''

@@ -1,4 +1,4 @@
-/** Takes from the status of a process what the page draws. */
+/** Extracts the data that the page displays from the status of a process. */
 import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { addressIn, addressText } from '../../protocol/address.ts'
@@ -8,12 +8,12 @@ import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
 import type { LiveChain, LiveCoordinator, LiveReplica, LiveServer } from './snapshot.ts'
 
-/** A server with its replicas, and all chains as it knows them. */
+/** The status of a server: its replicas, and its view of all chains. */
 export interface ServerAnswer {
   readonly type: 'server'
   readonly server: Omit<LiveServer, 'rates'>
   readonly chains: readonly LiveChain[]
-  /** The address of its port for clients; null if it has none, as over nats. */
+  /** The address of the server's client port, or null if it has none (with the nats transport). */
   readonly clientAddress: string | null
   readonly httpAddress: string | null
 }
@@ -27,7 +27,10 @@ export interface CoordinatorAnswer {
 
 const statusSchema = v.union([dataServerStatusSchema, coordinatorStatusSchema])
 
-/** @returns null if this is no status of a data server or a coordinator. Another program may have the port. */
+/**
+ * @returns null if the JSON is not the status of a data server or a coordinator. Another program may be using
+ * the port.
+ */
 export function readStatus(json: string, address: string): ServerAnswer | CoordinatorAnswer | null {
   const status = parseJson(statusSchema, json)
   if (status === null) return null

@@ -1,12 +1,9 @@
-/**
- * Rates and latencies out of what Prometheus would read: two readings of a histogram that only grows, and
- * what came between them.
- */
+/** Computes rates and latencies from the difference between two readings of a Prometheus histogram. */
 import type { LiveRates } from './snapshot.ts'
 
 interface Buckets {
   readonly count: number
-  /** How many took at most so many seconds, by bound. */
+  /** For each bucket bound in seconds, the number of requests that took at most that long. */
   readonly atMost: ReadonlyMap<number, number>
 }
 
@@ -16,7 +13,7 @@ export interface RequestTimes {
 }
 
 const READS = new Set(['get', 'scan'])
-/** A client's own housekeeping is no write of a key. */
+/** Operations that count neither as reads nor as writes. */
 const NEITHER = new Set(['open-session'])
 const LINE = /^catenary_request_seconds_(bucket|count)\{([^}]*)\} ([0-9.e+]+)/
 
@@ -38,7 +35,7 @@ export function readRequestTimes(metrics: string): RequestTimes {
   return tallies
 }
 
-/** @returns null where the process has started anew in between. */
+/** @returns null if the process restarted between the two readings. */
 export function ratesBetween(before: RequestTimes, after: RequestTimes, seconds: number): LiveRates | null {
   const reads = difference(before.reads, after.reads)
   const writes = difference(before.writes, after.writes)
@@ -72,7 +69,7 @@ export function sumOf(all: readonly Buckets[]): Buckets {
   return { count: all.reduce((sum, one) => sum + one.count, 0), atMost }
 }
 
-/** Within a bucket, as if it were evenly filled. Null: there were none. */
+/** Estimates a percentile by linear interpolation within a bucket. Returns null if there were no requests. */
 function percentileMs({ count, atMost }: Buckets, share: number): number | null {
   if (count <= 0) return null
   const rank = count * share

@@ -1,6 +1,6 @@
 /**
- * The state of a real cluster, as the page gets it. Plain data, which the server and the page read: nothing
- * of Node, nothing of the browser.
+ * The state of a real cluster, as the page receives it. The web server and the page both import this file, so
+ * it uses neither Node nor browser APIs.
  */
 import type { CoordinatorStatus } from '../../coordinator/process/status.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
@@ -20,7 +20,7 @@ export interface LiveChain {
   readonly members: readonly LiveMember[]
   readonly joining: string | null
   readonly slots: readonly SlotRange[]
-  /** Servers remember removed chains for ever. A snapshot has none of them. */
+  /** True for a removed chain. Servers still report such chains, but a snapshot leaves them out. */
   readonly removed?: boolean
   /** The move of slots in which the chain takes part. */
   readonly moving: { readonly from: string; readonly to: string; readonly slots: readonly SlotRange[] } | null
@@ -39,16 +39,16 @@ export interface LiveReplica {
   readonly keys: number
   readonly receivingSnapshot: boolean
   readonly waitingReads: number
-  /** Questions to the tail so far (CRAQ §2.3). */
+  /** The number of version queries sent to the tail so far (CRAQ §2.3). */
   readonly versionQueries: number
   /**
-   * Null: it has none, or what keeps the copies alike is no chain. `lag`: entries that it is not known to
-   * have.
+   * Null if the replica has no successor, or the protocol is not a chain. `lag` counts the entries that the
+   * successor has not confirmed.
    */
   readonly successor: { readonly server: string; readonly lag: number; readonly hopMs: number } | null
 }
 
-/** Rates and latencies since the look before. A latency is null where there was nothing to measure. */
+/** Rates and latencies since the previous poll. A latency is null if there were no requests to measure. */
 export interface LiveRates {
   readonly readsPerSecond: number
   readonly writesPerSecond: number
@@ -62,9 +62,9 @@ interface LiveProcess {
   readonly name: string
   readonly address: string
   readonly answers: boolean
-  /** Why it does not answer. */
+  /** The reason why the process does not answer. */
   readonly error: string | null
-  /** Whether it has not answered the last question in time. What is shown is what it said before. */
+  /** True if the last status request timed out. The other fields then come from an earlier answer. */
   readonly isLate?: boolean
 }
 
@@ -80,11 +80,11 @@ export interface LiveCoordinator extends LiveProcess, Omit<CoordinatorStatus, 'r
 }
 
 export interface LiveSnapshot {
-  /** Milliseconds since 1970, by the clock of the one who looked. */
+  /** Milliseconds since 1970, by the clock of the process that polls the cluster. */
   readonly atMs: number
   readonly servers: readonly LiveServer[]
   readonly coordinators: readonly LiveCoordinator[]
-  /** Addresses that have never answered, so that nobody knows what they are. */
+  /** Addresses that have never answered. It is unknown whether they are servers or coordinators. */
   readonly unidentified: readonly LiveProcess[]
   readonly chains: readonly LiveChain[]
   readonly rates: LiveRates | null
@@ -98,27 +98,27 @@ export interface StoryLine {
 
 /** One event of `/live/events`. */
 export type LiveEvent =
-  /** The page is served by itself; there is no cluster to show. */
+  /** The page is served without a cluster. */
   | { readonly type: 'alone' }
   | {
       readonly type: 'look'
       readonly snapshot: LiveSnapshot
-      /** The lines that are new; in the first event, all that are kept. */
+      /** The new lines of the event log. The first event carries all lines that are still kept. */
       readonly story: readonly StoryLine[]
       readonly controls: LiveControls | null
     }
 
-/** Lets viewers stop and start processes of a cluster that the server of the page has started itself. */
+/** Lets viewers stop and start processes, if the page's web server started the cluster itself. */
 export interface LiveControls {
   readonly token: string
   readonly processes: readonly { readonly name: string; readonly runs: boolean }[]
-  /** Why nothing may be killed just now; null: it may. */
+  /** The reason why no process may be killed right now, or null if killing is allowed. */
   readonly busy: string | null
 }
 
 /** The answer of `/live/health`: what `catenary health` prints. */
 export interface LiveHealth {
-  /** The command line that makes the same checks. */
+  /** The command line that runs the same checks. */
   readonly command: string
   readonly problems: readonly string[]
   readonly head: readonly string[]

@@ -1,10 +1,10 @@
-/** Two looks at a cluster, and what must have happened between them, in words. */
+/** Compares two snapshots of a cluster, and describes in words what happened between them. */
 import { rangesText } from '../../protocol/slots.ts'
 import type { LiveChain, LiveCoordinator, LiveServer, LiveSnapshot, StoryLine } from './snapshot.ts'
 
 type Line = Omit<StoryLine, 'atMs'>
 
-/** @param before - null: this is the first look. */
+/** @param before - the previous snapshot, or null at the first poll. */
 export function storyOf(before: LiveSnapshot | null, after: LiveSnapshot): StoryLine[] {
   const lines = before === null ? firstLook(after) : changes(before, after)
   return lines.map((line) => ({ atMs: after.atMs, ...line }))
@@ -98,7 +98,8 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // A member can begin to leave, and be gone, between two looks. Its lease shows that its session lives.
+  // A member can start and finish leaving between two polls. If it still has a lease, its session has not
+  // expired.
   const hasLease = (server: string) =>
     servers.some(({ name, leaseMs, isLate }) => name === server && leaseMs > 0 && !isLate)
   const causes = [

@@ -1,6 +1,6 @@
 /**
- * Looks at a cluster's processes again and again. Each is asked by itself and in little time, so that the
- * dead ones delay nobody: what they were is remembered, and shown as silent.
+ * Polls the processes of a cluster. Each process is asked separately with a short timeout, so that a dead
+ * process does not delay the others. Its last known state is kept, and it is displayed as silent.
  */
 import { type Client, type ConnectOptions, connect, StoreError } from '../../client/index.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
@@ -20,24 +20,26 @@ import { storyOf } from './story.ts'
 
 export interface WatchOptions {
   /**
-   * `host:port` of http listeners, of data servers and coordinators alike; or of data servers' own ports.
-   * Other members of chains are found through the data servers.
+   * Addresses (`host:port`) of the http listeners of data servers and coordinators, or of the client ports of
+   * data servers. The remaining chain members are discovered through the data servers.
    */
   readonly addresses: readonly string[]
-  /** Names of those that are known already, by address: a process that has never answered is called so. */
+  /**
+   * Process names by address, if they are known in advance. They label processes that have never answered.
+   */
   readonly names?: ReadonlyMap<string, string>
   readonly cluster?: string
   /** How clients reach the data servers. Default: tcp. */
   readonly transport?: string
   /** The credentials for the servers' http listeners. Viewers never see them. Default: none. */
   readonly authorization?: string | null
-  /** How all of them are spoken to. Default: null, in plain. */
+  /** The TLS options for all connections. Default: null, which means no TLS. */
   readonly tls?: TlsOptions | null
   /** The credentials for the native ports of data servers. */
   readonly credentials?: Pick<ConnectOptions, 'user' | 'password'>
 }
 
-/** The addresses for clients that the processes have told. Over nats, a server's address is its name. */
+/** The client addresses that the processes have reported. With nats, a server's address is its name. */
 export interface ClientAddresses {
   readonly servers: readonly string[]
   readonly coordinators: readonly string[]
@@ -45,7 +47,7 @@ export interface ClientAddresses {
 
 export interface Look {
   readonly snapshot: LiveSnapshot
-  /** The events since the look before. */
+  /** The events since the previous poll. */
   readonly story: readonly StoryLine[]
 }
 
@@ -53,7 +55,7 @@ const ASK_MS = 900
 const CONNECT_MS = 2_000
 const SEARCH_PAUSE_MS = 1_000
 const STORY_MAX = 500
-/** A process counts as silent after this many questions in a row without an answer in time. */
+/** A process counts as silent after this many consecutive timeouts. */
 const MISSES_MAX = 3
 
 type Known = ServerAnswer | CoordinatorAnswer
@@ -61,12 +63,12 @@ type Known = ServerAnswer | CoordinatorAnswer
 export class ClusterWatch {
   readonly #options: WatchOptions
   readonly #known = new Map<string, Known>()
-  /** Questions in a row that an address has not answered in time. */
+  /** The number of consecutive timeouts of each address. */
   readonly #misses = new Map<string, number>()
   readonly #times = new Map<string, { readonly atMs: number; readonly times: RequestTimes }>()
-  /** Asks the servers whose http listeners were not named. */
+  /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
-  /** A client with a newer list of servers, which the next look takes. */
+  /** A client with a newer list of servers. The next poll switches to it. */
   #nextClient: Client | null = null
   #search: Promise<void> | null = null
   #searchedMs = Number.NEGATIVE_INFINITY
@@ -95,8 +97,8 @@ export class ClusterWatch {
   }
 
   /**
-   * Finds out which addresses are http listeners. Those that answer nothing at all are taken for listeners of
-   * processes that are down.
+   * Finds out which addresses are http listeners. If no address answers as a client port, all are assumed to
+   * be http listeners, possibly of processes that are down.
    */
   async attach(): Promise<void> {
     const { addresses } = this.#options
@@ -106,7 +108,7 @@ export class ClusterWatch {
     if (this.#client !== null) this.#httpAddresses = addresses.filter((address) => !seeds.includes(address))
   }
 
-  /** @returns null if none of these is the client port of a running server. */
+  /** @returns null if none of the addresses is the client port of a running server. */
   async #connect(servers: readonly string[]): Promise<Client | null> {
     if (servers.length === 0) return null
     const { cluster, transport = 'tcp', credentials = {}, tls = null } = this.#options
@@ -121,7 +123,7 @@ export class ClusterWatch {
     }).catch(() => null)
   }
 
-  /** Connects anew if a chain has a member that is not asked yet. No look waits for that. */
+  /** Reconnects in the background if a chain has a member that is not polled yet. */
   #searchForMembers({ chains, servers, unidentified }: LiveSnapshot): void {
     const asked = new Set([...servers, ...unidentified].map(({ name }) => name))
     const names = chains.flatMap(({ members, joining }) => [...members.map(({ server }) => server), joining])
@@ -140,7 +142,7 @@ export class ClusterWatch {
     await Promise.all([this.#client?.close(), this.#nextClient?.close()])
   }
 
-  /** One look at everything. Never fails: what does not answer is part of the picture. */
+  /** Polls all processes once. It never throws: a process that does not answer is reported as such. */
   async look(): Promise<Look> {
     const [named, found] = await Promise.all([
       Promise.all(this.#httpAddresses.map((address) => this.#askHttp(address))),
@@ -203,7 +205,7 @@ export class ClusterWatch {
     return { ...this.#rowOf(address, read, status), metrics: metrics.text }
   }
 
-  /** Remembers what a process has said, or counts that it has not answered. */
+  /** Stores the status of a process, or counts a missed answer. */
   #rowOf(address: string, read: Known | null, answer: Omit<Answer, 'text'>): Row {
     if (read !== null) this.#known.set(address, read)
     const known = this.#known.get(address) ?? null
@@ -216,7 +218,7 @@ export class ClusterWatch {
     return { address, known, answers: read !== null || isLate, isLate, error, metrics: null }
   }
 
-  /** The servers as a store client knows them, by name, including those that are down. */
+  /** Returns the servers that the store client knows, by name, including servers that are down. */
   async #askClient(): Promise<Row[]> {
     if (this.#nextClient !== null) {
       await this.#client?.close()
@@ -244,7 +246,7 @@ export class ClusterWatch {
     ]
   }
 
-  /** Tries the http listener of a server that was found. It may be closed to this machine. */
+  /** Fetches the metrics of a discovered server. Its http listener may be unreachable from this machine. */
   async #metricsOf(name: string): Promise<string | null> {
     const known = this.#known.get(name)
     const address = known?.type === 'server' ? known.httpAddress : null
@@ -299,7 +301,10 @@ const silentServer = (
   replicas: [],
 })
 
-/** Each chain that exists, as told by the server with the newest epoch, even a dead one. */
+/**
+ * Returns each existing chain as reported by the server with the newest epoch, even if that server is now
+ * down.
+ */
 function newestChains(rows: readonly Row[]): LiveChain[] {
   const chainsOf = ({ known }: Row) => (known?.type === 'server' ? known.chains : [])
   const newest = new Map<string, LiveChain>()

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Marked, Renderer, type Tokens } from 'marked'
 import type { Plugin } from 'vite'
 
-/** The chapter's own first heading, and the line beneath it: the page has them already. */
+/** Matches a chapter's title and the summary line below it. The page displays both already. */
 const HEAD = /^# .*\n\s*(\*[^*]+\*\n)?/
 
 function table(this: Renderer, token: Tokens.Table): string {
@@ -12,11 +12,13 @@ function table(this: Renderer, token: Tokens.Table): string {
 
 const guide = new Marked({
   renderer: {
-    /** The page's own headings stand above those of a text. */
+    /** Demote the text's headings, because the page has its own headings above them. */
     heading({ tokens, depth }) {
       return `<h${depth + 1}>${this.parser.parseInline(tokens)}</h${depth + 1}>\n`
     },
-    /** A link to a chapter stays on the page; one to another file of the repository is only text. */
+    /**
+     * A link to a chapter stays within the page. A link to another file of the repository becomes plain text.
+     */
     link({ href, tokens }) {
       const text = this.parser.parseInline(tokens)
       const chapter = /^(?:\.\/)?(\d\d-[a-z-]+)\.md/.exec(href)?.[1]
@@ -52,7 +54,7 @@ const site = new Marked({
   },
 })
 
-/** Leaves the whole guide as HTML beside the page, for `catenary lab --export`. */
+/** Writes the whole guide as HTML next to the page, for `catenary lab --export`. */
 export const siteTexts = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',

@@ -3,8 +3,8 @@ import { defineConfig, type Plugin } from 'vite'
 import { guideText, siteTexts } from './guide-text.ts'
 
 /**
- * The whole page in one file. A browser refuses to load modules from disk, so that a page which is opened
- * there, without a server, can have only what stands in it: the script as a classic one, the style as text.
+ * Bundles the whole page into one file. Browsers refuse to load modules from a `file:` URL, so the script is
+ * inlined as a classic script, and the styles are inlined too.
  */
 function oneFile(): Plugin {
   return {
@@ -30,7 +30,7 @@ function oneFile(): Plugin {
   }
 }
 
-/** The pages, and where their sources are from here. */
+/** The pages, with the relative paths of their sources. */
 const PAGES: Readonly<Record<string, string>> = {
   page: '.',
   'student-page': 'ui/student',

@@ -1,6 +1,6 @@
 /**
- * Everything that a visitor can do to a run. An action is recorded with its time and is part of the run: a
- * link that holds all actions replays it.
+ * All actions that a visitor can perform in a run. Each action is recorded with its time, so a link that
+ * contains all actions can replay the run.
  */
 import {
   type Check,
@@ -15,7 +15,7 @@ import {
   whole,
 } from './checks.ts'
 
-/** Greatest number of an event or a message. */
+/** The highest event number or message number that an action may name. */
 export const EVENTS_MAX = 1e9
 
 const node: Check<string> = (value) =>
@@ -35,16 +35,16 @@ const CLIENT_OPERATIONS = {
   put: { key, value },
   append: { key, value },
   increment: { key, by: whole(-1_000_000, 1_000_000) },
-  /** `expect` null: the key must be absent. */
+  /** If `expect` is null, the key must be absent. */
   cas: { key, expect: nullable(value), value },
   delete: { key },
   get: {
     key,
-    /** The replica that must answer. Absent: the client's core chooses one. */
+    /** The replica that must answer. By default the client chooses one. */
     at: maybe(node),
     /** Default: strong. */
     consistency: maybe(oneOf('strong', 'eventual', 'bounded-age', 'bounded-versions')),
-    /** The bound of `bounded-age` in ms, of `bounded-versions` in versions. */
+    /** The staleness bound: in ms for `bounded-age`, in versions for `bounded-versions`. */
     bound: maybe(whole(0, 1_000_000)),
   },
 }
@@ -61,7 +61,7 @@ const LINK = { from: node, to: node }
 
 const ACTIONS = {
   client: { client: node, op: recordOf(CLIENT_OPERATIONS) },
-  /** The visitor's own session asks the coordinators. */
+  /** A request to the coordinators, sent in the visitor's own session. */
   znode: { op: recordOf(ZNODE_OPERATIONS) },
   crash: { node },
   restart: { node },
@@ -70,9 +70,9 @@ const ACTIONS = {
   'power-cut': { node },
   /** All servers and coordinators lose power at once. */
   blackout: {},
-  /** Everything that the process handles takes this much longer. 0: as fast as ever. */
+  /** Adds `costMs` to every event that the process handles. 0 restores the normal speed. */
   slow: { node, costMs: number(0, 5_000) },
-  /** The process's clock runs at this rate from now on. 1 is right. */
+  /** Sets the rate of the process's clock. A correct clock has rate 1. */
   skew: { node, rate: number(0.2, 5) },
   cut: { ...LINK, both: flag },
   heal: { ...LINK, both: flag },
@@ -84,8 +84,8 @@ const ACTIONS = {
   message: {
     id: whole(1, EVENTS_MAX),
     /**
-     * Links keep the order of messages: `deliver` also delivers those before this one, `hold` and `delay`
-     * also stop those behind it.
+     * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
+     * also block the later ones.
      */
     do: oneOf('drop', 'deliver', 'hold', 'delay'),
     /** Length of a `delay`. Default: 100. */
@@ -105,15 +105,15 @@ export type ZnodeOperation = OneOf<typeof ZNODE_OPERATIONS>
 export type Action = OneOf<typeof ACTIONS>
 export type ReadConsistency = NonNullable<Extract<ClientOperation, { type: 'get' }>['consistency']>
 
-/** Says what is wrong with an action, or null. */
+/** Validates an action. Returns an error message, or null if the action is valid. */
 export const wrongAction = recordOf(ACTIONS)
 
 export interface TimedAction {
   /** Virtual ms since the run began. */
   readonly atMs: number
   /**
-   * The action follows this many events of the simulator. Absent (written by hand): it follows all events up
-   * to `atMs`.
+   * The number of simulator events that run before the action. Handwritten actions omit it, and run after all
+   * events up to `atMs`.
    */
   readonly after?: number
   readonly action: Action

@@ -3,17 +3,17 @@ import type { MessageWords } from './message-words.ts'
 import type { ArrowView } from './view.ts'
 
 const ARROWS_MAX = 40_000
-/** A message is on its way no longer than this, unless a visitor holds it. */
+/** The longest time that a message is in flight, unless the visitor holds it. */
 const LONGEST_MS = 30_000
 
 /**
- * The space-time diagram: who sent what when, without routine messages. In a long run the oldest are
- * forgotten.
+ * The arrows of the space-time diagram: one for each message, except routine ones such as heartbeats. In a
+ * long run the oldest arrows are dropped.
  */
 export class Arrows {
   #arrows: ArrowView[] = []
   #forgotten = 0
-  /** Places of messages on their way, counted with the forgotten ones. */
+  /** The index of the arrow of each message in flight. Indexes also count the arrows that were dropped. */
   readonly #indexById = new Map<number, number>()
 
   sent({ id, from, to }: ParcelView, words: MessageWords, sentMs: number): void {
@@ -46,7 +46,7 @@ export class Arrows {
     this.#forgotten += count
   }
 
-  /** Arrows that touch this span of time, oldest first. */
+  /** Returns the arrows that overlap this time span, oldest first. */
   between(fromMs: number, toMs: number): readonly ArrowView[] {
     const found: ArrowView[] = []
     for (let i = this.#firstFrom(fromMs - LONGEST_MS); i < this.#arrows.length; i++) {

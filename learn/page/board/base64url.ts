@@ -1,4 +1,4 @@
-/** Writes data as letters that an address may hold: base64url of JSON. It runs in browsers and in Node. */
+/** Encodes data for a URL, as base64url of JSON. It runs in browsers and in Node. */
 
 export function encodeData(data: unknown): string {
   const bytes = new TextEncoder().encode(JSON.stringify(data))
@@ -6,7 +6,7 @@ export function encodeData(data: unknown): string {
   return base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
 
-/** @returns null where the text is damaged. */
+/** @returns null if the text is corrupt. */
 export function decodeData(text: string): unknown {
   if (!/^[\w-]*$/.test(text)) return null
   try {

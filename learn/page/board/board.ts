@@ -9,16 +9,16 @@ import { ACTIONS_MAX, checkActions, checkOptions, isWrong, RUN_MS_MAX, type Wron
 import type { ArrowView, BoardHistory, BoardVerdict, BoardView, MarkKind } from './view.ts'
 
 /**
- * Events that `runUntil` can wait for. `violation` includes a history that no order explains. `answer`: a
- * client hears how its operation ended.
+ * Events that `runUntil` can wait for. `violation` includes a history that is not linearizable. `answer`
+ * means that a client receives the result of an operation.
  */
 export type Interesting = 'reconfiguration' | 'dirty-read' | 'election' | 'crash' | 'violation' | 'answer'
 
 const STEP_AT_MOST_MS = 60_000
 
 /**
- * One run of the real cores that the visitor controls. Options and actions decide everything, in Node and in
- * every browser.
+ * One simulated run of the real cores, controlled by the visitor. The options and actions fully determine the
+ * run, in Node and in every browser.
  *
  * @example
  * const board = await Board.open({ seed: 7 })
@@ -32,14 +32,14 @@ export class Board {
   #looker: Looker
   #frames = new Frames()
   #actions: TimedAction[] = []
-  /** The frame that `seek` shows; null: the present. */
+  /** The past frame that `seek` selected, or null if the present is displayed. */
   #shown: Frame | null = null
-  /** Only one thing happens at a time: a second call waits for the first. */
+  /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
   readonly #breathe: Breathe | null
   /**
-   * An action has happened since the last frame. The frame is recorded when time goes on, because several
-   * actions may happen at one moment.
+   * True if an action has happened since the last frame. The frame is recorded only when time advances,
+   * because several actions may happen at the same moment.
    */
   #recordDue = false
   #told = false
@@ -52,14 +52,15 @@ export class Board {
   }
 
   /**
-   * Boots a cluster and lets it run until every chain is formed. That takes some virtual seconds; its end is
-   * moment 0. Then the actions up to `untilMs` are replayed, or all of them.
+   * Boots a cluster and runs it until every chain is formed. That takes some virtual seconds, and ends at
+   * time 0 of the page. Then replays the actions up to `untilMs`, or all of them.
    *
-   * @param breathe - called now and then during long runs, so that a page can draw. It may return a promise
-   * of the next animation frame.
-   * @param told - the run begins quiet, and each recorded moment keeps its own verdict.
-   * @throws {RangeError} options or actions that make no sense. `checkOptions` and `fromLink` find them
-   * without an error.
+   * @param breathe - called regularly during long runs, so that the page can draw. It may return a promise of
+   * the next animation frame.
+   * @param told - true for a guided run: it starts with `quiet` set, and each recorded moment keeps its own
+   * verdict.
+   * @throws {RangeError} the options or actions are invalid. `checkOptions` and `fromLink` report this
+   * without throwing.
    */
   static async open(
     said: Partial<BoardOptions>,
@@ -85,7 +86,7 @@ export class Board {
     return decodeLink(text)
   }
 
-  // What a visitor sees.
+  // The state that the page displays.
 
   get actions(): readonly TimedAction[] {
     return this.#actions
@@ -99,7 +100,10 @@ export class Board {
     return this.#shown?.view ?? this.#looker.look()
   }
 
-  /** False after `seek` to the past, until `resume`: meanwhile nothing can run or be done. */
+  /**
+   * False between a `seek` to the past and `resume`. During that time the run cannot advance or accept
+   * actions.
+   */
   get isLive(): boolean {
     return this.#shown === null
   }
@@ -108,7 +112,7 @@ export class Board {
     return { spanMs: this.#run.atMs, marks: this.#run.marks }
   }
 
-  /** The verdict on the whole run so far. In a told run, it is the verdict at the moment that is shown. */
+  /** The verdict on the whole run so far. In a guided run, it is the verdict at the displayed moment. */
   get verdict(): BoardVerdict {
     return this.#shown?.verdict ?? this.#run.verdict
   }
@@ -118,30 +122,30 @@ export class Board {
     return this.#run.hash
   }
 
-  /** Arrows of the space-time diagram that touch this span of time, oldest first. */
+  /** Returns the arrows of the space-time diagram that overlap this time span, oldest first. */
   arrows(fromMs: number, toMs: number): readonly ArrowView[] {
     return this.#run.arrows.between(fromMs, toMs)
   }
 
-  // Time.
+  // Advancing time.
 
-  /** True: steps and captions pass over what the coordinators do. The run itself is the same. */
+  /** If true, steps and captions skip the events of the coordinators. The run itself does not change. */
   set quiet(quiet: boolean) {
     this.#run.quiet = quiet
   }
 
   /**
-   * Runs to the next event that matters or to the next actions of the script, and records that moment.
-   * Actions that it has done are removed from the script.
+   * Runs to the next significant event or the next actions of the script, and records that moment. Executed
+   * actions are removed from the script.
    *
-   * @returns false where nothing happened within `atMostMs`.
+   * @returns false if nothing happened within `atMostMs`.
    */
   async recordNext(script: TimedAction[], atMostMs: number): Promise<boolean> {
     const run = this.#run
     const dueUs = () => Math.round(1000 * ((script[0]?.atMs ?? Infinity) - run.atMs))
     let happened = await run.step(false, Math.min(1000 * atMostMs, dueUs()))
     for (;;) {
-      // `seek` cannot tell events of the same microsecond apart, so the record follows the last of them.
+      // `seek` cannot distinguish events of the same microsecond, so run all of them before recording.
       await run.advance(run.cluster.scheduler.nowUs)
       const due = dueUs() <= 0 ? script.shift() : undefined
       if (due === undefined) break
@@ -153,10 +157,10 @@ export class Board {
   }
 
   /**
-   * Runs up to one event that matters: a message was handled, or a timer or a disk has changed something.
+   * Runs to the next significant event: a message is handled, or a timer or a disk changes some state.
    *
-   * @param options.everything - runs exactly one event.
-   * @param options.atMostMs - stops after so much virtual time, also without an event.
+   * @param options.everything - runs exactly one event, significant or not.
+   * @param options.atMostMs - stops after this much virtual time, even without an event.
    */
   step({ everything = false, atMostMs = STEP_AT_MOST_MS } = {}): Promise<void> {
     return this.#alone(async () => {
@@ -175,7 +179,9 @@ export class Board {
     })
   }
 
-  /** Stops right after the next such event. @returns false where none came within `atMostMs`. */
+  /**
+   * Runs until just after the next event of the given kind. @returns false if none came within `atMostMs`.
+   */
   async runUntil(what: Interesting, atMostMs: number): Promise<boolean> {
     let found = false
     await this.#alone(async () => {
@@ -196,8 +202,8 @@ export class Board {
   }
 
   /**
-   * Does an action now, and records it. @returns null where it was done. Otherwise the reason in words for
-   * the visitor, and nothing has happened.
+   * Performs an action now and records it. @returns null on success, or else an error message for the
+   * visitor. After an error nothing has changed.
    */
   act(action: Action): string | null {
     if (!this.isLive) return 'This moment is in the past. Continue from here first.'
@@ -211,7 +217,7 @@ export class Board {
   }
 
   /**
-   * Shows the newest recorded view that is not after this moment. From the end of the run on it shows the
+   * Displays the newest recorded view at or before `atMs`. At or after the end of the run, it displays the
    * present.
    */
   seek(atMs: number): void {
@@ -220,7 +226,8 @@ export class Board {
   }
 
   /**
-   * Makes the shown moment the present: the run is replayed up to there, and what came after is forgotten.
+   * Continues the run from the displayed moment: replays the run up to there, and discards everything after
+   * it.
    */
   resume(): Promise<void> {
     const shown = this.#shown
@@ -230,7 +237,7 @@ export class Board {
         const { atMs, events } = shown.view
         const actions = this.#actions.slice(0, shown.actions)
         const frames = this.#frames
-        // These events were recorded before.
+        // The replay records no frames, because they exist already.
         this.#frames = new Frames({ records: false })
         this.#run = new Run(this.options, this.#breathe)
         this.quiet = this.#told
@@ -247,7 +254,7 @@ export class Board {
     )
   }
 
-  // Text to take away.
+  // Exporting the run.
 
   get recording(): Recording {
     return { options: this.options, actions: this.#actions, untilMs: this.#run.atMs }
@@ -257,7 +264,10 @@ export class Board {
     return encodeLink(this.recording)
   }
 
-  /** The run as a text that `runScenario` runs. It includes what was seen, which is then expected again. */
+  /**
+   * Returns the run as a text for `runScenario`. The text includes the observed results, which a replay must
+   * reproduce.
+   */
   toScenario(): string {
     return scenarioText(this.recording, { verdict: this.#run.verdict, hash: this.hash })
   }
@@ -269,7 +279,8 @@ export class Board {
     this.#record()
     for (const timed of actions) {
       await this.#reach(timed.atMs, timed.after ?? null)
-      // Actions that are impossible now are left out. They may name a message of a run of another version.
+      // Skip actions that are impossible now. They may refer to a message from a run with another version of
+      // the code.
       if (this.#run.act(timed.action) !== null) continue
       this.#actions.push({ atMs: this.#run.atMs, after: this.#run.events, action: timed.action })
       this.#recordDue = true
@@ -279,11 +290,11 @@ export class Board {
     this.#record()
   }
 
-  /** Runs exactly this many events, and then up to that moment. */
+  /** Runs until the event count is exactly `events`, and then advances the time to `atMs`. */
   async #reach(atMs: number, events: number | null): Promise<void> {
     const run = this.#run
     const atUs = run.startUs + Math.round(atMs * 1000)
-    // A count that is not reached by then comes from another version of the code, so the time decides.
+    // Stop at `atMs` even if the count is not reached. Such a count comes from another version of the code.
     if (events !== null && run.events < events) await this.#advance(atUs, () => run.events >= events)
     const { scheduler } = run.cluster
     if (events === null) await this.#advance(atUs, () => false)

@@ -5,13 +5,15 @@ import type { PartVerdict } from '../../../sim/checker/verdict.ts'
 import { operationsOf } from '../../../sim/client/history.ts'
 import type { BoardVerdict, ViolationView } from './view.ts'
 
-/** Effort for the history of one key, each time that it has grown. */
+/** Limits the checker's search for one key, each time that the key's history has grown. */
 const CONFIGURATIONS_MAX = 100_000
 
-/** Judges the clients' history as it grows. Keys whose history has not changed keep their verdict. */
+/** Checks the clients' history as it grows. Keys whose history has not changed keep their verdict. */
 export class Checker {
   readonly #events: readonly HistoryEvent[]
-  /** The number of operations of each key, the number of those that had ended, and the verdict. */
+  /**
+   * The cached verdict of each key. `mark` holds the key's numbers of operations and of finished operations.
+   */
   readonly #parts = new Map<string, { readonly mark: string; readonly part: PartVerdict }>()
   #checked = -1
   #verdict: BoardVerdict = {
@@ -73,10 +75,7 @@ function culpritsOf({ reason, smallest }: PartVerdict): readonly number[] {
   return (named.length >= 2 ? named : all).map(({ id }) => id)
 }
 
-/**
- * The checker names times in microseconds since the machines were switched on. This changes them to the
- * visitor's time.
- */
+/** Converts the times in the checker's message from microseconds since boot to the time of the page. */
 const inPageTime = (reason: string, startUs: number): string =>
   reason.replace(
     WHO_AND_WHEN,

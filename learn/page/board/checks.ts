@@ -1,18 +1,20 @@
 /**
- * Checks for what comes from outside. The types of records follow from the checks of their fields, and
- * mistakes are described in words for the visitor.
+ * Validators for external input. Record types are inferred from the validators of their fields. Error
+ * messages are written for the visitor.
  */
 
 declare const VALUE: unique symbol
 
-/** Says what is wrong with something; null: it is such a `Value`. */
+/** A validator. It returns an error message, or null if the input is a valid `Value`. */
 export type Check<Value> = ((value: unknown) => string | null) & { readonly [VALUE]?: Value }
 
 type Checked<One> = One extends Check<infer Value> ? Value : never
 
 export type Fields = Readonly<Record<string, Check<unknown>>>
 
-/** The records whose fields pass these checks. A field may be absent where its check takes `undefined`. */
+/**
+ * The type of records whose fields pass these checks. A field is optional if its check accepts `undefined`.
+ */
 export type Checks<Of extends Fields> = {
   readonly [Name in keyof Of as undefined extends Checked<Of[Name]> ? never : Name]: Checked<Of[Name]>
 } & {

@@ -4,7 +4,7 @@ import type { BoardVerdict, BoardView } from './view.ts'
 export interface Frame {
   readonly view: BoardView
   readonly actions: number
-  /** The verdict at that moment. Only a told run records it. */
+  /** The verdict at that moment. It is recorded only in a guided run. */
   readonly verdict?: BoardVerdict | null
 }
 
@@ -12,11 +12,11 @@ const EVERY_MS = 100
 const FRAMES_MAX = 8_000
 
 /**
- * Recorded views for the time slider: one for every tenth of a second, and one for each action. In a long run
- * every second one is dropped, again and again.
+ * Recorded views for the time slider: one for every tenth of a second, and one for each action. Whenever
+ * there are too many, every second frame is dropped.
  */
 export class Frames {
-  /** False: nothing is recorded now, because nobody will ask for it. */
+  /** False if the frames will not be needed, and are therefore not recorded. */
   readonly records: boolean
   #frames: Frame[] = []
   #everyMs = EVERY_MS
@@ -48,7 +48,7 @@ export class Frames {
     this.#everyMs *= 2
   }
 
-  /** Forgets the frames after this one. */
+  /** Discards the frames after this one. */
   cutAfter(frame: Frame): void {
     this.#frames = this.#frames.slice(0, this.#frames.indexOf(frame) + 1)
     this.#dueMs = frame.view.atMs + this.#everyMs

@@ -1,4 +1,4 @@
-/** Writes a run as a text that fits into an address: its options, its actions, and how far it had come. */
+/** Encodes a run for a URL: its options, its actions, and the time that it had reached. */
 import type { TimedAction } from './action.ts'
 import { decodeData, encodeData } from './base64url.ts'
 import { type BoardOptions, DEFAULT_OPTIONS } from './options.ts'
@@ -16,8 +16,8 @@ const VERSION = '1'
 const LENGTH_MAX = 200_000
 
 /**
- * The text is `1.` and then base64url of JSON. It has the options that differ from the defaults. For each
- * action it has the time since the one before in µs, the number of events since it, and the action.
+ * The text is `1.` followed by base64url of JSON. It contains the options that differ from the defaults, and
+ * one row for each action: the µs and the number of events since the previous action, and the action itself.
  */
 export function encodeLink({ options, actions, untilMs }: Recording): string {
   const said = Object.fromEntries(
@@ -34,7 +34,7 @@ export function encodeLink({ options, actions, untilMs }: Recording): string {
   return `${VERSION}.${encodeData([said, rows, Math.round(untilMs * 1000)])}`
 }
 
-/** Reads any text that stands in an address. It never throws. */
+/** Decodes a link. It accepts any text and never throws. */
 export function decodeLink(text: string): Recording | Wrong {
   if (text.length > LENGTH_MAX)
     return { error: `This link is ${text.length} characters long; at most ${LENGTH_MAX} are possible.` }
@@ -59,7 +59,8 @@ export function checkRecording(said: unknown, rows: unknown, untilMs: unknown): 
 }
 
 /**
- * Restores absolute times and counts. Rows of a wrong form stay as they are, so that the check can name them.
+ * Converts relative times and event counts to absolute ones. Malformed rows are left unchanged, so that the
+ * validation can report them.
  */
 function timed(rows: unknown): unknown {
   if (!Array.isArray(rows)) return rows

@@ -1,4 +1,4 @@
-/** Shows coordinators and their tree in a view. */
+/** Builds the view of the coordinators and their znode tree. */
 import { asLogIndex } from '../../../coordinator/raft/ids.ts'
 import type { Raft } from '../../../coordinator/raft/state.ts'
 import { statusOf } from '../../../coordinator/raft/state.ts'
@@ -51,8 +51,7 @@ function slotsOf({ log, commit }: Raft): RaftSlotView[] {
 }
 
 /**
- * Texts of commands. Decoding would be the most expensive part of a view, so it happens once for each
- * command.
+ * Caches the text of each command. Without the cache, decoding would be the most expensive part of a view.
  */
 const texts = new WeakMap<Uint8Array, string>()
 
@@ -66,7 +65,9 @@ function slotText(command: Uint8Array | null): string {
   return text
 }
 
-/** The tree of the coordinator that has applied most; null while all are down. */
+/**
+ * Returns the tree of the coordinator with the highest applied index, or null if all coordinators are down.
+ */
 export function newestTree(cluster: SimCluster): ZnodeTree | null {
   let newest: ZnodeTree | null = null
   for (const { member } of cluster.coordinators)

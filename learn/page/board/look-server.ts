@@ -1,4 +1,4 @@
-/** Shows data servers in a view. */
+/** Builds the view of the data servers. */
 import { newestGiven } from '../../../chain/slots/slot-owner.ts'
 import { durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
 import { positionOf } from '../../../protocol/chain-config.ts'
@@ -22,7 +22,8 @@ import {
 } from './view.ts'
 
 /**
- * Share of the session timeout that a lease lasts. The rest is left for clocks that drift (ARCHITECTURE §5).
+ * The length of a lease, as a fraction of the session timeout. The rest is a margin for clock drift
+ * (ARCHITECTURE §5).
  */
 const LEASE_SHARE = 0.9
 
@@ -32,7 +33,7 @@ export function processView(process: SimProcess): ProcessView {
   return { name, state, clockRate, slowMs: costUs / 1000 }
 }
 
-/** @param startUs - virtual time at which the visitor's time begins. */
+/** @param startUs - the virtual time that the page displays as 0. */
 export function serverView(
   server: SimDataServer,
   { sessionTimeoutMs, startUs }: { readonly sessionTimeoutMs: number; readonly startUs: number },

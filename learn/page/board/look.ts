@@ -1,4 +1,4 @@
-/** Shows the whole board at the present moment. */
+/** Builds the view of the whole board at the present moment. */
 import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import {
   configViews,
@@ -24,7 +24,7 @@ import { workloadOperations } from './workload-view.ts'
 
 const ANSWERS_SHOWN_MAX = 20
 
-/** Makes the views of one run. Each shares all unchanged parts with the one before. */
+/** Builds the views of one run. Each view shares all unchanged parts with the previous view. */
 export class Looker {
   readonly #run: Run
   #view: BoardView | null = null

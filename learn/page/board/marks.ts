@@ -1,18 +1,21 @@
 import type { SimCluster } from '../../../sim/cluster.ts'
 import type { MarkKind } from './view.ts'
 
-/** Is told each mark that was found, with the event that caused it. */
+/** Receives each new mark on the timeline, with a description of its event. */
 export type Tell = (kind: MarkKind, text: string) => void
 
-/** The process that has changed, and whether its disk caused it, or else a timer or a message. */
+/**
+ * The process whose state has changed. `by` is `disk` if its disk caused the change, and not a timer or a
+ * message.
+ */
 export interface Changed {
   readonly who: string
   readonly by: 'server' | 'disk' | 'coordinator'
 }
 
 /**
- * Notices, after each event, what a visitor would want to jump to. It looks at a few numbers only, so that a
- * long run stays fast.
+ * Detects the events that a visitor may want to jump to. It runs after each event and compares only a few
+ * numbers, so that a long run stays fast.
  */
 export class MarkWatch {
   readonly #cluster: SimCluster
@@ -29,7 +32,7 @@ export class MarkWatch {
     this.#tell = tell
   }
 
-  /** @returns the process that has changed since the last look; null: none has. */
+  /** @returns the process that has changed since the last call, or null if none has. */
   look(): Changed | null {
     let changed: Changed | null = null
     for (const coordinator of this.#cluster.coordinators) {

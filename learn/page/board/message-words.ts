@@ -1,4 +1,4 @@
-/** Names a message on its way, and describes its content. */
+/** Creates the label of a message in flight, and describes its content. */
 
 import type { PeerMessage, PeerPayload } from '../../../coordinator/process/peer-messages.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
@@ -23,8 +23,8 @@ export interface MessageWords {
 const NAMES_MAX = 3
 
 /**
- * Describes messages as they are sent. It remembers the last message of each link: one that says the same
- * again is routine.
+ * Describes messages as they are sent. It remembers the last message of each link, and classifies a
+ * repetition as routine.
  */
 export class MessageTeller {
   readonly #said = new Map<string, string>()
@@ -149,7 +149,7 @@ export function commandText(command: Uint8Array | null): string {
   }
 }
 
-// Fields, for a closer look.
+// Returns the fields of a message for the inspector.
 
 export function fieldsOf({ listener, payload, ...parcel }: ParcelView): readonly FieldView[] {
   if (listener === 'client') return zookeeperFields({ listener, payload, ...parcel })

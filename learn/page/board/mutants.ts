@@ -10,8 +10,8 @@ interface Demonstration {
 }
 
 /**
- * The rules that a visitor can leave out, one at a time. What goes wrong without a rule shows why it is
- * there.
+ * The protocol rules that a visitor can switch off, one at a time. The resulting failure shows why the rule
+ * is needed.
  */
 const DEMONSTRATIONS = {
   'no-lease-check': {

@@ -6,11 +6,11 @@ const mutant: Check<MutantName | null> = (name) =>
   name === null || isMutant(name) ? null : 'is no rule that can be left out'
 
 export const OPTIONS = {
-  /** Determines all rng. */
+  /** The seed of all random numbers. */
   seed: whole(0, 2 ** 32 - 1),
   servers: whole(1, 7),
   coordinators: oneOf(1, 3, 5),
-  /** They are called `client-1` and so on. */
+  /** The number of clients. They are named `client-1`, `client-2` and so on. */
   clients: whole(1, 8),
   chains: whole(1, 3),
   /** Wanted number of members of each chain, at most `servers`. The other servers are spares. */
@@ -18,22 +18,22 @@ export const OPTIONS = {
   /** `chain`: strong reads go to the tail only (van Renesse and Schneider). */
   replication: oneOf('craq', 'chain'),
   sessionTimeoutMs: whole(500, 60_000),
-  /** One-way latency. Each message takes between half of it and one and a half. */
+  /** The mean one-way latency. Each message takes between 0.5 and 1.5 times this value. */
   latencyMs: number(0.1, 200),
   /** Time that a disk takes to make a record durable. */
   fsyncMs: number(0.05, 500),
-  /** `memory`: nothing waits for the disk, and a power cut loses what it loses. */
+  /** With `memory`, writes do not wait for the disk, so a power cut can lose them. */
   durability: oneOf('sync', 'interval', 'memory'),
-  /** True: clients send requests by themselves. */
+  /** If true, clients generate requests automatically. */
   workload: flag,
   /**
-   * True: writes carry an identity, so that a retry takes effect once. Then the first write of each client
-   * opens its session by an entry of its own.
+   * If true, writes carry an identity, so that a retried write is applied only once. Each client's first
+   * write then adds an extra log entry that opens its session.
    */
   exactlyOnce: flag,
   /** A coordinator takes a snapshot after this many entries. */
   snapshotEntries: whole(20, 100_000),
-  /** The rule that is left out. */
+  /** The protocol rule that is switched off. */
   mutant,
 }
 

@@ -10,18 +10,18 @@ import { actionText } from './action-text.ts'
 import type { VisitorClient } from './visitor-client.ts'
 import type { VisitorSession } from './visitor-session.ts'
 
-/** Everything that actions can reach. */
+/** The parts of a run that actions can affect. */
 interface Reach {
   readonly cluster: SimCluster
   readonly visitors: ReadonlyMap<string, VisitorClient>
   readonly session: VisitorSession
-  /** Begins the next incarnation of a client. */
+  /** Starts a client, or restarts it as a new incarnation. */
   startClient(name: string): void
 }
 
 const DELAY_MS = 100
 
-/** @returns null where the action was done. Otherwise the reason, and nothing has happened. */
+/** @returns null on success, or else an error message. After an error nothing has changed. */
 export function perform(reach: Reach, action: Action): string | null {
   const { cluster } = reach
   switch (action.type) {
@@ -170,7 +170,7 @@ function isolate(cluster: SimCluster, node: string, away: boolean): null {
 function changeMessage(cluster: SimCluster, action: Extract<Action, { type: 'message' }>): string | null {
   const fault: ParcelFault =
     action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
-  // A stream never loses bytes from its middle alone, so the link breaks.
+  // A stream cannot lose bytes in the middle and continue, so dropping a message breaks the connection.
   if (fault.type === 'drop' && isOfStream(cluster, action.id))
     return cluster.network.byHand(action.id, { type: 'break' })
   return cluster.network.byHand(action.id, fault)

@@ -39,7 +39,7 @@ interface Handled {
 }
 
 const WHOLE_WITHIN_US = 120_000_000
-/** Time until clients have their map. */
+/** The time that clients get to fetch the cluster map. */
 const WARM_UP_US = 1_000_000
 const BREATHE_EVENTS = 512
 const MARKS_MAX = 5_000
@@ -50,28 +50,28 @@ const WORDS_MAX = 20_000
 const ANSWERS = 50
 
 /**
- * One run that goes forward only. The same options, and the same actions between the same events, give the
- * same run on every machine.
+ * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
+ * actions between the same events, give the same run on every machine.
  */
 export class Run {
   readonly options: BoardOptions
   readonly cluster: SimCluster
   readonly arrows = new Arrows()
-  /** Each change makes a new list, so that a comparison by identity shows it. */
+  /** Each change creates a new array, so that `===` detects the change. */
   marks: readonly MarkView[] = []
   violations: readonly ViolationView[] = []
   readonly visitors = new Map<string, VisitorClient>()
   readonly session: VisitorSession
   readonly checker: Checker
-  /** Descriptions of messages on their way. */
+  /** Descriptions of the messages in flight, by message id. */
   readonly words = new Map<number, MessageWords>()
-  /** The visitor's time begins here, when the cluster is formed. */
+  /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
   startCount = 0
   actions = 0
   answers = 0
   caption: CaptionView | null = null
-  /** True: what coordinators do and say is no event that matters, and gets no caption. */
+  /** If true, events of the coordinators do not count as significant and get no caption. */
   quiet = false
   readonly #breathe: Breathe | null
   readonly #teller = new MessageTeller()
@@ -138,7 +138,7 @@ export class Run {
     return this.checker.verdict(this.violations, this.startUs)
   }
 
-  // Time goes forward.
+  // Advancing time.
 
   /**
    * Runs until every chain is formed and the clients have their map. With absurd options that may take too
@@ -166,8 +166,8 @@ export class Run {
   }
 
   /**
-   * Runs up to this moment of virtual time, or stops early where `stop` says so after an event. @returns
-   * whether it stopped early.
+   * Runs up to `untilUs`, or stops early if `stop` returns true after an event. @returns whether it stopped
+   * early.
    */
   async advance(untilUs: number, stop: () => boolean = () => false): Promise<boolean> {
     const { scheduler } = this.cluster
@@ -182,7 +182,7 @@ export class Run {
     return false
   }
 
-  /** Runs up to the next event that matters. @returns whether one came in time. */
+  /** Runs to the next significant event. @returns whether one came within `atMostUs`. */
   async step(everything: boolean, atMostUs: number): Promise<boolean> {
     const { scheduler } = this.cluster
     this.#mattered = false
@@ -193,7 +193,10 @@ export class Run {
     )
   }
 
-  /** Lets time pass up to this moment without any event, for an action between two events of one moment. */
+  /**
+   * Advances the clock to `untilUs` without running any event. This lets an action happen between two events
+   * that have the same time.
+   */
   async pass(untilUs: number): Promise<void> {
     const { scheduler } = this.cluster
     if (scheduler.hasPromises) await scheduler.runPromises()
@@ -213,7 +216,7 @@ export class Run {
     return null
   }
 
-  // What a visitor sees.
+  // The state that the page displays.
 
   mark(kind: MarkKind, text: string): void {
     if (!this.#begun) return
@@ -262,7 +265,10 @@ export class Run {
     return parcel.listener === PEER_LISTENER ? this.#heardByMember(parcel) : parcel.payload
   }
 
-  /** A coordinator that leaves out a rule of Raft may hear something else than what was sent. */
+  /**
+   * Returns a message as the receiving coordinator sees it. If a Raft rule is switched off, this may differ
+   * from the message that was sent.
+   */
   #heardByMember({ to, payload }: ParcelView): unknown {
     const { mutant } = this.options
     const broken: BrokenRule | null = mutant === null ? null : BROKEN_RULES[mutant]
@@ -275,13 +281,18 @@ export class Run {
     return { ...rest, messages: messages.map(heard) }
   }
 
-  /** Forgets messages that were lost with a process, because the network does not report them. */
+  /**
+   * Deletes the descriptions of messages that were lost in a crash. The network does not report these losses.
+   */
   #forgetWords(): void {
     const living = new Set(this.cluster.network.parcels().map(({ id }) => id))
     for (const id of this.words.keys()) if (!living.has(id)) this.words.delete(id)
   }
 
-  /** `told`: the client knows the outcome. Only such an answer can make a history wrong. */
+  /**
+   * `told` is true if the client knows the outcome. Only such an answer can make the history
+   * non-linearizable.
+   */
   #onAnswer(told: boolean): void {
     this.answers++
     this.#mattered = true

@@ -1,11 +1,14 @@
-/** Writes a run as lines of text, for a test or a mail: its options, its actions, and what was seen. */
+/**
+ * Writes a run as lines of text, for a test or a bug report: its options, its actions, and the observed
+ * results.
+ */
 import type { Recording } from './link.ts'
 import { type BoardOptions, DEFAULT_OPTIONS } from './options.ts'
 import type { BoardVerdict } from './view.ts'
 
 export const TITLE = 'catenary scenario 1'
 
-/** Names of broken promises, in order; `bug` for one without a name. */
+/** Returns the names of the violated invariants in order. A violation without a name is called `bug`. */
 export const violationsOf = ({ violations }: BoardVerdict): readonly string[] =>
   violations.map(({ invariant }) => invariant ?? 'bug')
 

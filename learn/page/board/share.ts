@@ -1,7 +1,6 @@
 /**
- * Returns `next`, with every part that equals the same part of `before` replaced by it. Views that follow
- * each other then share what did not change, so a comparison by identity shows what must be drawn again. It
- * works for plain data only.
+ * Returns `next`, but reuses each part of `before` that is deeply equal. Consecutive views then share their
+ * unchanged parts, so `===` shows what must be redrawn. It works for plain data only.
  */
 export function shared<Value>(before: Value | null | undefined, next: Value): Value {
   if (Object.is(before, next)) return next

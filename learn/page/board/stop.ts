@@ -1,23 +1,26 @@
 import type { BoardVerdict, BoardView } from './view.ts'
 
-/** Something that is true or false of one moment of a run. */
+/** A predicate on one moment of a run. */
 export type Fact = (view: BoardView, verdict: BoardVerdict) => boolean
 
 /**
- * A point at which a told run pauses. It names a state and no time, so it stays right when a change of the
- * cores moves the events a little.
+ * A point at which a guided run pauses. It is defined by a state and not by a time, so it stays valid when a
+ * code change shifts the events a little.
  */
 export interface Stop {
   /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
-   * The highlights: processes (`n1`), the messages on one way (`n2>n1`), or `coordinators`. The messages
-   * of coordinators are drawn only on the way to a stop that looks at them.
+   * What to highlight: processes (`n1`), the messages in one direction (`n2>n1`), or `coordinators`. Messages
+   * of coordinators are drawn only while the run plays towards a stop that highlights them.
    */
   readonly look: readonly string[]
-  /** The stop is the first moment after the stop before at which this is true. */
+  /** The run pauses at the first moment after the previous stop at which this predicate is true. */
   readonly when: Fact
-  /** The other claims of `say`. test/page-chapters/stops.test.ts checks them at that moment. */
+  /**
+   * The other facts that the sentence `say` asserts. test/page-chapters/stops.test.ts checks them at this
+   * stop.
+   */
   readonly claims: readonly Fact[]
 }
 

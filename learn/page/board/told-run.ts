@@ -1,4 +1,7 @@
-/** A told run is recorded before it is shown. So playing, stepping and scrubbing cannot change it. */
+/**
+ * A told run is a guided run: it pauses at stops, and each stop has a sentence for the reader. It is recorded
+ * before it is displayed, so playing, stepping and seeking cannot change it.
+ */
 import type { TimedAction } from './action.ts'
 import { Board } from './board.ts'
 import type { BoardOptions } from './options.ts'
@@ -6,7 +9,7 @@ import type { Breathe } from './run.ts'
 import { isAboutCoordinators, type Stop } from './stop.ts'
 
 export interface Plot {
-  /** Over `DEFAULT_OPTIONS`, as `Board.open` takes them. */
+  /** Overrides of `DEFAULT_OPTIONS`, as passed to `Board.open`. */
   readonly options: Partial<BoardOptions>
   /** The actions in the order of their times. */
   readonly actions: readonly TimedAction[]
@@ -19,20 +22,23 @@ export interface Plot {
 }
 
 export interface ToldRun {
-  /** It has run up to the last stop. */
+  /** The board, which has already run up to the last stop. */
   readonly board: Board
   readonly stops: readonly (Stop & { readonly atMs: number })[]
   /** The moments at which something happens that the reader can see. Each stop is one of them. */
   readonly eventsMs: readonly number[]
 }
 
-/** Some facts change without an event: a lease ends. */
+/**
+ * The interval for checking the stop's predicate. Some facts change without an event, such as the expiry of a
+ * lease.
+ */
 const LOOK_EVERY_MS = 100
-/** The longest real time that playing spends between two events, and between two stops. */
+/** The maximum real time that playback spends between two events, and between two stops. */
 const EVENT_MS_MAX = 900
 const STOP_MS_MAX = 6000
 
-/** @throws {Error} where the run never reaches the state that a stop describes. */
+/** @throws {Error} the run never reaches the state that a stop describes. */
 export async function recordRun(
   { options, actions, fromMs, untilMs, stops }: Plot,
   breathe: Breathe | null = null,
@@ -63,7 +69,7 @@ export const stopAt = (stops: readonly { readonly atMs: number }[], nowMs: numbe
   )
 
 /**
- * The moment that is shown after `realMs` of playing, which is at most the next stop. Long waits pass faster
+ * Returns the moment to display after `realMs` of playback, at most the next stop. Long waits play faster
  * than `speed`, so that one speed suits both a message of 20 ms and a timeout of four seconds.
  */
 export function playedTo(

@@ -1,4 +1,4 @@
-/** Checks links, scenarios and forms. Nothing is thrown. */
+/** Validates links, scenarios and forms. Errors are returned, never thrown. */
 import { EVENTS_MAX, type TimedAction, wrongAction } from './action.ts'
 import { isRecord, maybe, number, whole, wrongField } from './checks.ts'
 import { type BoardOptions, DEFAULT_OPTIONS, OPTIONS } from './options.ts'
@@ -9,7 +9,7 @@ export interface Wrong {
 
 export const isWrong = (value: object): value is Wrong => 'error' in value && typeof value.error === 'string'
 
-/** Most actions of one run. */
+/** The maximum number of actions in one run. */
 export const ACTIONS_MAX = 2_000
 export const RUN_MS_MAX = 3_600_000
 

@@ -1,6 +1,6 @@
 /**
- * Everything that the page shows of one moment of a run, as plain data. Parts that did not change are the
- * same objects as in the view before.
+ * Everything that the page displays for one moment of a run, as plain data. Unchanged parts are the same
+ * objects as in the previous view.
  */
 
 /**
@@ -18,13 +18,11 @@ export interface BoardView {
    * Newest configuration of each chain that the coordinators have committed. Chains without one are absent.
    */
   readonly configs: readonly ConfigView[]
-  /**
-   * Messages on their way, oldest first: at most `MESSAGES_SHOWN_MAX`. `messagesHidden` counts the others.
-   */
+  /** The messages in flight, oldest first: at most `MESSAGES_SHOWN_MAX`. `messagesHidden` counts the rest. */
   readonly messages: readonly MessageView[]
   readonly messagesHidden: number
   readonly links: readonly LinkFaultView[]
-  /** The tree of the coordinator that has applied most, by path. */
+  /** The znodes of the coordinator with the highest applied index, sorted by path. */
   readonly znodes: readonly ZnodeView[]
   readonly sessions: readonly SessionView[]
   readonly watches: readonly WatchView[]
@@ -40,30 +38,30 @@ export type ProcessState = 'up' | 'paused' | 'crashed' | 'silent'
 export interface ProcessView {
   readonly name: string
   readonly state: ProcessState
-  /** Rate of its clock: 1.1 is a tenth too fast. */
+  /** The rate of the process's clock. 1.1 means 10% too fast. */
   readonly clockRate: number
-  /** Additional time for everything that it handles. 0: as fast as ever. */
+  /** Extra time for every event that the process handles. 0 means normal speed. */
   readonly slowMs: number
 }
 
 export interface ServerView extends ProcessView {
-  /** One for each chain of which the server has a replica. They are empty while the server is down. */
+  /** The server's replicas, one for each of its chains. They hold no data while the server is down. */
   readonly replicas: readonly ReplicaView[]
-  /** The lease that its coordinator session gives; null where there is none. */
+  /** The lease from the server's coordinator session, or null if it has none. */
   readonly lease: LeaseView | null
 }
 
 export interface LeaseView {
   /**
-   * End of the lease in virtual ms, with the rate of the server's clock included. In the past: it has run
-   * out.
+   * The end of the lease in virtual ms, corrected for the rate of the server's clock. It is in the past if
+   * the lease has expired.
    */
   readonly untilMs: number
   /** Length of a fresh lease. */
   readonly lengthMs: number
 }
 
-/** Share of the lease that is left, 0 to 1, for a ring that empties. */
+/** Returns the remaining fraction of the lease, from 0 to 1. The page draws it as a ring. */
 export const leaseFraction = (lease: LeaseView | null, atMs: number): number =>
   lease === null ? 0 : Math.max(0, Math.min(1, (lease.untilMs - atMs) / lease.lengthMs))
 
@@ -72,16 +70,19 @@ export type ReplicaRole = 'only' | 'head' | 'middle' | 'tail' | 'joining' | 'rem
 export interface ReplicaView {
   readonly chain: string
   /**
-   * The role by the configuration that the replica itself has seen. Raft's roles occur in a real cluster that
-   * keeps its copies alike by Raft.
+   * The replica's role in the newest configuration that it has seen. Raft roles occur only in a real cluster
+   * that replicates with Raft.
    */
   readonly role: ReplicaRole | RaftRole
-  /** Epoch of that configuration; 0: none yet. That of a deposed replica is older than the chain's. */
+  /**
+   * The epoch of the newest configuration that the replica has seen, or 0 if none. A removed replica may have
+   * an older epoch than its chain.
+   */
   readonly epoch: number
-  /** True: the replica believes that it serves. */
+  /** True if the replica believes that it is a serving member. */
   readonly serving: boolean
   readonly leaving: boolean
-  /** Positions in its log: the newest entry, the newest that survives a power cut, the newest committed. */
+  /** Positions in the replica's log: the last entry, the last durable entry, and the last committed entry. */
   readonly last: number
   readonly durable: number
   readonly commit: number
@@ -103,7 +104,10 @@ export interface ChainEntryView {
 }
 
 export interface KeyView {
-  /** Why the replica holds this key and does not serve it. Absent: its slot belongs to the chain. */
+  /**
+   * The reason why the replica stores this key but does not serve it. Absent if the chain owns the key's
+   * slot.
+   */
   readonly slot?: 'copy' | 'given up'
   readonly key: string
   /** Versions, newest first: dirty ones, and the clean one last. */
@@ -112,7 +116,7 @@ export interface KeyView {
 
 export interface VersionView {
   readonly version: number
-  /** Null: a deletion. */
+  /** Null for a deletion. */
   readonly value: string | null
   readonly state: 'clean' | 'dirty'
 }
@@ -122,7 +126,7 @@ export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
 export interface CoordinatorView extends ProcessView {
   /** Null while the coordinator is down. */
   readonly raft: RaftView | null
-  /** It has won the manager election, so it writes configurations. */
+  /** True if this coordinator has won the manager election, and therefore writes the configurations. */
   readonly manages: boolean
 }
 
@@ -166,7 +170,7 @@ export interface ClientView extends ProcessView {
 }
 
 export interface OperationView {
-  /** The number that verdicts use. */
+  /** The id by which verdicts refer to this operation. */
   readonly id: number
   /** A description such as `put x=5` or `get x at n2`. */
   readonly text: string
@@ -178,12 +182,12 @@ export interface OperationView {
   readonly state: 'open' | 'ok' | 'failed' | 'unknown'
   /** The answer, or the reason of a failure; null while the operation is open. */
   readonly answer: string | null
-  /** False for weak reads. docs/GUARANTEES says what is promised of them. */
+  /** False for weak reads, which are not checked for linearizability. See docs/GUARANTEES. */
   readonly checked: boolean
 }
 
 export interface MessageView {
-  /** Number of the message in actions. It is the same in every replay. */
+  /** The id by which actions refer to this message. It is the same in every replay. */
   readonly id: number
   readonly from: string
   readonly to: string
@@ -202,8 +206,8 @@ export interface MessageView {
   /** Time of its arrival; null while it is held. */
   readonly dueMs: number | null
   /**
-   * `visitor`: it is held by hand. `behind`: one before it is held by hand. `cut`: the link is cut.
-   * `connecting`: the link is not open yet.
+   * The reason why the message is held, or null. `visitor`: the visitor holds it. `behind`: the visitor holds
+   * an earlier message of the link. `cut`: the link is cut. `connecting`: the link is not open yet.
    */
   readonly held: 'visitor' | 'behind' | 'cut' | 'connecting' | null
   /** True for heartbeats, pings and their answers, which are hidden by default. */
@@ -235,7 +239,9 @@ export interface ZnodeView {
   readonly data: string
   readonly dataVersion: number
   readonly mzxid: number
-  /** The session that owns the ephemeral, as in `SessionView.id`; null: it is not ephemeral. */
+  /**
+   * The session that owns this ephemeral znode, as in `SessionView.id`. Null if the znode is not ephemeral.
+   */
   readonly owner: string | null
 }
 
@@ -245,7 +251,7 @@ export interface SessionView {
   /** The coordinator to which the session is connected. */
   readonly at: string
   readonly ephemerals: readonly string[]
-  /** The owner of the session, where its ephemerals show it. */
+  /** The process that owns the session, if the session's ephemeral znodes reveal it. */
   readonly who: string | null
 }
 
@@ -264,7 +270,7 @@ export interface ZnodeAnswerView {
 export interface CaptionView {
   /** A sentence such as `n2 handles append 7..9 from n1`. */
   readonly text: string
-  /** The function that ran, and its place in the repository. */
+  /** The function that ran, and its file in the repository. */
   readonly handler: string
   readonly file: string
   /** A section such as `CRAQ §2.3`, `Raft §5.3` or `ARCHITECTURE §4`; null where no paper describes it. */
@@ -280,7 +286,7 @@ export interface ArrowView {
   readonly kind: string
   readonly label: string
   readonly sentMs: number
-  /** Time at which it arrived or was lost (`lost` says which). Null: it is still on its way. */
+  /** The time at which the message arrived or was lost (see `lost`). Null while it is in flight. */
   readonly receivedMs: number | null
   readonly lost: boolean
   readonly routine: boolean
@@ -309,24 +315,24 @@ export interface BoardHistory {
   readonly marks: readonly MarkView[]
 }
 
-/** The conclusion on the clients' history so far. */
+/** The checker's verdict on the clients' history so far. */
 export interface BoardVerdict {
   readonly conclusion: 'linearizable' | 'not-linearizable' | 'unknown'
   readonly operations: number
-  /** The reason where the history is not well; null where it is. */
+  /** The explanation of a negative verdict, or null if the history is correct. */
   readonly reason: string | null
   /**
-   * Ids of the operations that contradict each other: those that `reason` names, or else the shortest
-   * history that was found which is not linearizable either. The page highlights them.
+   * The ids of the operations that contradict each other, which the page highlights. These are the operations
+   * that `reason` names, or else the shortest non-linearizable part of the history that was found.
    */
   readonly culprits: readonly number[]
-  /** Broken promises of the protocol, oldest first. */
+  /** The violated invariants of the protocol, oldest first. */
   readonly violations: readonly ViolationView[]
 }
 
 export interface ViolationView {
   readonly atMs: number
-  /** A name of docs/INVARIANTS.md; null for a plain bug. */
+  /** The invariant's name in docs/INVARIANTS.md, or null for any other bug. */
   readonly invariant: string | null
   readonly text: string
 }

@@ -16,9 +16,7 @@ import { operationText } from './action-text.ts'
 import { bytesText, shortened } from './value-text.ts'
 import type { OperationView } from './view.ts'
 
-/**
- * An operation without an answer ends after this time. The client's core tries for as long as it makes sense.
- */
+/** The timeout of an operation. Until then the client retries whenever that is useful. */
 const TIMEOUT_MS = 10_000
 const encoder = new TextEncoder()
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
@@ -29,8 +27,8 @@ interface Asked {
 }
 
 /**
- * A client of the visitor: the real client's core. For reads at a chosen replica it has a connection of its
- * own to that server, which asks once and never retries.
+ * A client that the visitor controls. It runs the real client's core. A read at a chosen replica uses a
+ * separate connection to that server, and is never retried.
  */
 export class VisitorClient {
   readonly client: SimClient
@@ -42,7 +40,7 @@ export class VisitorClient {
   readonly #weakNumber: () => number
   #indexById = new Map<number, number>()
   #lines = new Map<string, Link>()
-  /** Reads at a chosen server, by call. */
+  /** The pending reads at a chosen server, by call id. */
   #waiting = new Map<number, { readonly server: string; done(message: ServerMessage | null): void }>()
   #calls = 0
   #open = new Set<number>()
@@ -52,9 +50,12 @@ export class VisitorClient {
     readonly network: Network
     readonly history: HistoryRecorder
     readonly nowMs: () => number
-    /** Numbers weak reads. They are not part of the history, so their numbers are below 0. */
+    /**
+     * Returns the id for a weak read. Weak reads are not part of the checked history, so their ids are
+     * negative.
+     */
     readonly weakNumber: () => number
-    /** `told`: the outcome is known. */
+    /** Called when an operation ends. `told` is true if its outcome is known. */
     readonly onAnswer: (told: boolean) => void
   }) {
     this.client = options.client
@@ -65,7 +66,7 @@ export class VisitorClient {
     this.#weakNumber = options.weakNumber
   }
 
-  /** Must be called after each start of an incarnation. */
+  /** Must be called after each start or restart of the client's process. */
   begin(): void {
     this.#lines = new Map()
     this.client.process.onCrash(() => {

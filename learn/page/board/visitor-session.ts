@@ -15,7 +15,9 @@ interface Options {
   readonly nowMs: () => number
 }
 
-/** The visitor's own session with the coordinators, by the real client. It begins with the first request. */
+/**
+ * The visitor's own session with the coordinators. It uses the real client, and opens at the first request.
+ */
 export class VisitorSession {
   readonly answers: ZnodeAnswerView[] = []
   readonly #options: Options

@@ -1,4 +1,4 @@
-/** Shows the newest operations of a workload's clients, from the history. */
+/** Builds the view of the newest operations of the workload's clients, from the history. */
 import type { HistoryEvent, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { shortened } from './value-text.ts'
 import { OPERATIONS_SHOWN_MAX, type OperationView } from './view.ts'

@@ -1,4 +1,4 @@
-/** Makes the cluster for a run of the page. */
+/** Creates the simulated cluster for a run of the page. */
 
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { ChainHost } from '../../../replication/chain/host.ts'
@@ -14,12 +14,14 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
 import type { BoardOptions } from './options.ts'
 
-/** Heartbeats and elections are made for links with this latency in ms. Slower links make them slower. */
+/**
+ * Heartbeat and election timeouts are tuned for this link latency in ms. They are longer for slower links.
+ */
 const USUAL_LATENCY_MS = 20
 const PACE = 2
 const SPARES_MAX = 3
 
-/** A cut link stays open for a second or two, as with TCP. Then both ends give it up. */
+/** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
 const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
 
 export function makeWorld(
@@ -37,7 +39,7 @@ export function makeWorld(
   })
 }
 
-/** Makes hosts of replicas that all break this rule. */
+/** Creates replica hosts in which the given rule is switched off. */
 const brokenHosts =
   (broken: BrokenReplica, tailReadsOnly: boolean): MakeSimHost =>
   () =>

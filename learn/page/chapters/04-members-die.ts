@@ -55,13 +55,15 @@ const dies = (
   })
 
 /**
- * n1 has the write, and nobody else yet. A message may outlive its sender, so the next link is slow enough
- * for the epoch to change first.
+ * Only n1 has the write when it crashes. A message can still arrive after its sender has crashed, so the link
+ * to n2 is slowed down until the epoch has changed.
  */
 const HEAD = [slowLink(900, 'n1', 'n2', 500), crash(1150, 'n1')]
-/** n1 and n2 have it. */
+/** n1 and n2 have the write when n2 crashes. */
 const MIDDLE = [slowLink(900, 'n2', 'n3', 500), crash(1150, 'n2')]
-/** n3 has committed it and shown it to a reader; its acknowledgement is slow, and dies with it. */
+/**
+ * n3 has committed the write and returned it to a reader. Its slow acknowledgement is lost when it crashes.
+ */
 const TAIL = [slowLink(900, 'n3', 'n2', 300), get(1100, 'client-2', 'x', 'n3'), crash(1250, 'n3')]
 
 export const MEMBERS_DIE: Chapter = {

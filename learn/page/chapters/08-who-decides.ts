@@ -16,8 +16,8 @@ import {
 import { board } from './scene.ts'
 
 /**
- * n1 loses its session and is removed; client-2 still believes that n1 is the head, and so does n1: what n2
- * answers takes long to reach it.
+ * n1 loses its session and is removed from the chain. Both client-2 and n1 still believe that n1 is the head,
+ * because the replies from n2 to n1 are slow.
  */
 const oldHead = [
   put(0, 'client-2', 'x', '1'),

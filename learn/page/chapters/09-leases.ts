@@ -17,7 +17,7 @@ import {
 } from './facts.ts'
 import { board } from './scene.ts'
 
-/** Only client-2 still reaches n2. */
+/** n2 is cut off from all processes except client-2. */
 const story = [
   put(0, 'client-1', 'x', '1'),
   ...['n1', 'n3', 'client-1', ...COORDINATORS].map((other) => cut(1000, 'n2', other)),

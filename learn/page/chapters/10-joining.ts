@@ -4,8 +4,8 @@ import { breaks, chainIs, contradict, has, is, isDown, isLinearizable, op, retur
 import { board } from './scene.ts'
 
 /**
- * n3 comes back. The news that it is a member reaches n3 at once, and n1 and n2 a second later; the links
- * between n2 and n3 are slow, too.
+ * n3 rejoins the chain. n3 receives the new configuration at once, but n1 and n2 receive it a second later.
+ * The links between n2 and n3 are slow too.
  */
 const story = [
   put(0, 'client-1', 'x', '1'),
@@ -20,7 +20,7 @@ const story = [
   get(18_000, 'client-2', 'x', 'n3'),
 ]
 
-/** Both runs begin alike. */
+/** The stops with which both runs begin. */
 const BEGINNING = [
   stop(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = 2 without it.',

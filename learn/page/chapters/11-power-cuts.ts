@@ -3,7 +3,7 @@ import type { Chapter } from './chapter.ts'
 import { breaks, contradict, has, is, isDown, isLinearizable, op, returned, stop } from './facts.ts'
 import { board } from './scene.ts'
 
-/** Disks that take their time, so that there is a moment to see. */
+/** Slow disks, so that the reader can see the time before a write is durable. */
 const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000 }
 
 const story = [

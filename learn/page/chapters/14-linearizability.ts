@@ -1,7 +1,7 @@
 import type { Bar } from './bars.ts'
 import type { Chapter, HistoryScenario } from './chapter.ts'
 
-/** A bar of the pictures in MIT 6.824's lecture on linearizability. */
+/** One operation, drawn as a bar as in MIT 6.824's lecture on linearizability. */
 type Row = readonly [client: string, kind: Bar['kind'], value: number, from: number, to: number]
 
 const history = (

@@ -20,7 +20,10 @@ import { board } from './scene.ts'
 
 const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
 
-/** The slow link keeps the entry that gives the slot up dirty at n3 until the write of 2 has arrived. */
+/**
+ * Because of the slow link, the entry that gives up the slot stays dirty at n3 until the write of 2 has
+ * arrived.
+ */
 const story = [
   put(0, 'client-1', 'x', '1'),
   at(1000, { type: 'move-slot', key: 'x' }),
@@ -32,7 +35,7 @@ const story = [
 const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): Fact =>
   replicas(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
-/** Both runs begin alike. */
+/** The stops with which both runs begin. */
 const BEGINNING = [
   stop(
     'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',

@@ -1,4 +1,4 @@
-/** A history of one register as bars on a line of time, and what the checker says about it. */
+/** The history of one register as bars on a time axis, and the checker's verdict on it. */
 import { check } from '../../../sim/checker/check.ts'
 import type { Operation } from '../../../sim/checker/operations.ts'
 
@@ -18,7 +18,7 @@ export const TIME_END = 24
 export const TIME_STEP = 0.5
 const LENGTH_MIN = 3
 
-/** Moves a bar or one of its ends, as far as the line of time and the shortest length allow. */
+/** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
 export function dragged(bar: Bar, grip: Grip, by: number): Bar {
   const slack = bar.to - bar.from - LENGTH_MIN
   const least = grip === 'to' ? -slack : -bar.from
@@ -44,7 +44,7 @@ export interface BarVerdict {
   readonly why: string
   /** Indexes of the bars that contradict each other. */
   readonly culprits: readonly number[]
-  /** A valid order, with a moment inside each bar at which its operation can have taken effect. */
+  /** A valid order of the operations, with a linearization point inside each bar. */
   readonly points: readonly { readonly index: number; readonly at: number }[]
 }
 

@@ -1,10 +1,10 @@
 /**
- * One chapter of the guide, as the page's left side shows it. The text is docs/guide/<id>.md; the rest is
- * here: a question to predict, and scenarios that run with one click. The scenario that fails comes before
- * the one that is cured.
+ * One chapter of the guide, as displayed on the left side of the page. Its text is in docs/guide/<id>.md.
+ * This type holds the rest: a quiz question, and scenarios that run with one click. The scenario that shows a
+ * failure comes before the one that shows the fix.
  *
- * Four kinds, and so four ways to show one: the cluster on the Board, a stage (frames that were computed
- * beforehand, stepped through like slides), a history that the reader may change, and a race of protocols.
+ * There are four kinds of scenario: a simulated cluster on the Board, a stage (precomputed frames, like
+ * slides), a history that the reader can edit, and a race between protocols.
  */
 import type { Plot } from '../board/told-run.ts'
 import type { Conditions, ProtocolName } from '../race/conditions.ts'
@@ -23,7 +23,7 @@ export interface Chapter {
   readonly scenarios: readonly Scenario[]
 }
 
-/** Asked before the scenario runs. */
+/** A quiz question, which the reader answers before the scenario runs. */
 export interface Question {
   readonly text: string
   readonly choices: readonly string[]
@@ -38,9 +38,9 @@ export interface Question {
 export type Scenario = BoardScenario | StageScenario | HistoryScenario | RaceScenario
 
 interface Named {
-  /** Unique in its chapter. It is part of addresses, so it never changes. */
+  /** Unique within the chapter. It is part of URLs, so it must never change. */
   readonly id: string
-  /** The text of its button. */
+  /** The label of the scenario's button. */
   readonly title: string
   /** The things to look at while it runs, one sentence each. */
   readonly watch: readonly string[]
@@ -49,22 +49,21 @@ interface Named {
 }
 
 /**
- * The real cores on the Board. A failure that a rule prevents is shown with `options.mutant`: the rule left
- * out.
+ * A scenario that runs the real cores on the Board. To show the failure that a rule prevents,
+ * `options.mutant` switches the rule off.
  */
 export interface BoardScenario extends Named, Plot {
   readonly kind: 'board'
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
     /**
-     * Invariants (docs/INVARIANTS.md) that are seen broken on the way, in any order. None, where it is not
-     * said.
+     * The invariants (docs/INVARIANTS.md) that the run is expected to violate, in any order. Default: none.
      */
     readonly violations?: readonly string[]
   }
 }
 
-/** Computed beforehand; the same frames every time. */
+/** A scenario of precomputed frames, which are the same every time. */
 export interface StageScenario extends Named {
   readonly kind: 'stage'
   frames(): readonly StageFrame[]
@@ -72,18 +71,20 @@ export interface StageScenario extends Named {
    * The verdict of the checker on the clients' operations; null where no client does anything.
    */
   readonly expect: 'linearizable' | 'not-linearizable' | null
-  /** Logs that the reader may change before the frames are computed again, where the scenario takes any. */
+  /**
+   * Raft logs that the reader can edit, after which the frames are recomputed. Only some scenarios have them.
+   */
   readonly logs?: EditableLogs
 }
 
 /** One text per server, terms separated by spaces: `5 6 7`. */
 export interface EditableLogs {
   readonly initial: Readonly<Record<string, string>>
-  /** @throws {RangeError} with a sentence for the reader, where the logs are not possible. */
+  /** @throws {RangeError} the logs are impossible in Raft. The message is written for the reader. */
   frames(logs: Readonly<Record<string, string>>): readonly StageFrame[]
 }
 
-/** Operations that the reader drags, and that sim/checker judges. */
+/** A history whose operations the reader drags, and which sim/checker checks. */
 export interface HistoryScenario extends Named {
   readonly kind: 'history'
   readonly bars: readonly Bar[]

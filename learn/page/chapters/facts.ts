@@ -1,4 +1,4 @@
-/** How stops are written down. Where a fact takes `names`, they are separated by spaces. */
+/** Helpers for writing the stops of a scenario. A `names` argument is a list of names separated by spaces. */
 import type { Fact, Stop } from '../board/stop.ts'
 import { type BoardView, leaseFraction, type OperationView, type ReplicaView } from '../board/view.ts'
 
@@ -26,13 +26,13 @@ export const replicas =
   (view) =>
     names.split(' ').every((name) => serverOf(view, name)?.replicas.some(isSo))
 
-/** The replicas have these fields. */
+/** True if the named replicas have these field values. */
 export const is = (names: string, fields: Partial<ReplicaView>): Fact =>
   replicas(names, (replica) =>
     (Object.keys(fields) as (keyof ReplicaView)[]).every((field) => replica[field] === fields[field]),
   )
 
-/** The replicas have exactly these versions of a key, newest first: `2 dirty, 1 clean`. */
+/** True if the named replicas have exactly these versions of a key, newest first: `2 dirty, 1 clean`. */
 export const has = (names: string, wanted: string, key = 'x'): Fact =>
   replicas(names, ({ keys }) => {
     const versions = keys.find((each) => each.key === key)?.versions ?? []
@@ -53,13 +53,13 @@ export const hasLease =
   (view) =>
     names.split(' ').every((name) => leaseFraction(serverOf(view, name)?.lease ?? null, view.atMs) > 0)
 
-/** The newest configuration of a chain has exactly these members, head first. */
+/** True if the newest configuration of a chain has exactly these members, head first. */
 export const chainIs =
   (names: string): Fact =>
   ({ configs }) =>
     configs.some(({ members }) => members.map(({ server }) => server).join(' ') === names)
 
-/** A message whose label has these words is on this way: `n2>n1`. */
+/** True if a message with these words in its label is in flight in the given direction, such as `n2>n1`. */
 export const travels =
   (way: string, words: string): Fact =>
   ({ messages }) =>
@@ -77,7 +77,7 @@ const operation =
   ({ clients }) =>
     clients.some(({ operations }) => operations.some((each) => each.text === text && isSo(each)))
 
-/** An operation such as `put x=2` is in this state. */
+/** True if an operation such as `put x=2` is in the given state. */
 export const op = (text: string, wanted: OperationView['state']): Fact =>
   operation(text, ({ state }) => state === wanted)
 
@@ -93,7 +93,7 @@ export const took = (text: string, [leastMs, mostMs]: readonly [number, number])
 
 export const isLinearizable: Fact = (_, { conclusion }) => conclusion === 'linearizable'
 
-/** The checker marks exactly these operations. */
+/** True if the checker marks exactly these operations as contradictory. */
 export const contradict =
   (...texts: readonly string[]): Fact =>
   (view, verdict) =>

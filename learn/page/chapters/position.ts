@@ -1,4 +1,6 @@
-/** The guide as one row of slides, and the address of each: `7`, `7/old-clean/4`, `7/answer`. */
+/**
+ * The guide as one sequence of slides, and the URL fragment of each slide: `7`, `7/old-clean/4`, `7/answer`.
+ */
 import type { Chapter, Scenario } from './chapter.ts'
 import { CHAPTERS } from './chapters.ts'
 
@@ -7,13 +9,16 @@ export type Slide = 'question' | Scenario | 'answer'
 export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: Slide
-  /** The stop or the picture, counted from 0. One beyond the last means the last. */
+  /** The index of the stop or picture. An index that is too large selects the last one. */
   readonly stop: number
   /** The visitor's changes to a race. They follow a `?` in the address. */
   readonly changes?: string
 }
 
-/** The question comes first. The answer follows the scenario that shows it. */
+/**
+ * Returns the slides of a chapter. The quiz question comes first, and its answer follows the scenario that
+ * demonstrates it.
+ */
 export function slidesOf({ question, scenarios }: Chapter): readonly Slide[] {
   const shownBy = question.shownBy ?? scenarios[0]?.id
   return [
@@ -26,7 +31,9 @@ export const titleOf = (slide: Slide): string => (typeof slide === 'string' ? `T
 
 const idOf = (slide: Slide): string => (typeof slide === 'string' ? slide : slide.id)
 
-/** The beginning of the next slide, or the end of the one before. Null: the guide ends here. */
+/**
+ * Returns the beginning of the next slide or the end of the previous one, or null at either end of the guide.
+ */
 export function beside({ chapter, slide }: GuidePosition, by: -1 | 1): GuidePosition | null {
   const stop = by > 0 ? 0 : Infinity
   const all = CHAPTERS.flatMap((chapter) => slidesOf(chapter).map((slide) => ({ chapter, slide, stop })))
@@ -39,7 +46,7 @@ export function addressOf({ chapter, slide, stop, changes }: GuidePosition): str
   return changes ? `${path}?${changes}` : path
 }
 
-/** @returns the place, or a sentence that says what is wrong with the address. */
+/** @returns the position in the guide, or an error message if the address is invalid. */
 export function positionAt(address: string): GuidePosition | string {
   const [path = '', changes] = address.split('?')
   const [first, name, number] = path.toLowerCase().split('/')

@@ -1,7 +1,7 @@
 import { BEGIN_MS } from './actions.ts'
 import type { BoardScenario, StageScenario } from './chapter.ts'
 
-/** A story in pictures, of which no run is checked. */
+/** Creates a scenario of precomputed pictures, without a history for the checker. */
 export const scene = (
   id: string,
   title: string,
@@ -21,8 +21,8 @@ export const scene = (
 type Usual = 'options' | 'fromMs' | 'expect'
 
 /**
- * A run on the board. Unless the scenario says otherwise, it has the usual options, is watched from just
- * before the first second of its story on, and ends linearizable.
+ * Creates a scenario that runs on the board. By default it has the usual options, is displayed from just
+ * before the first second of its story, and is expected to be linearizable.
  */
 export const board = (
   scenario: Omit<BoardScenario, 'kind' | Usual> & Partial<Pick<BoardScenario, Usual>>,

@@ -10,7 +10,9 @@ interface Protocol {
   readonly readsAt: 'head' | 'tail' | 'any'
 }
 
-/** Raft's leader reads under a lease, as the replicas of a chain and the primary do. */
+/**
+ * The protocols that can take part in a race. All of them serve reads under a lease, including Raft's leader.
+ */
 export const PROTOCOLS = {
   chain: { title: 'Chain', replication: 'chain', first: 'head', readsAt: 'tail' },
   craq: { title: 'CRAQ', replication: 'craq', first: 'head', readsAt: 'any' },
@@ -20,7 +22,7 @@ export const PROTOCOLS = {
 } as const satisfies Record<string, Protocol>
 export type ProtocolName = keyof typeof PROTOCOLS
 
-/** Names the same replica in every protocol. The first one is the head, leader or primary at the start. */
+/** Positions that identify a replica in any protocol. `first` is the initial head, leader or primary. */
 export const POSITIONS = ['first', 'second', 'last'] as const
 export type ReplicaPosition = (typeof POSITIONS)[number]
 
@@ -28,13 +30,13 @@ export interface Conditions {
   readonly seed: number
   readonly protocols: readonly ProtocolName[]
   readonly replicas: number
-  /** Requests in a second, of both clients together. */
+  /** Requests per second, from both clients together. */
   readonly rate: number
   readonly readPercent: number
-  /** The processor and the disk of the replica `slow` take this many times as long. */
+  /** The slowdown factor for the CPU and the disk of the replica that `slow` names. */
   readonly slowness: number
   readonly slow: ReplicaPosition
-  /** Additional time of a message between the two sites. 0: there is one site. */
+  /** The extra latency of a message between the two sites. 0 means that there is only one site. */
   readonly distanceMs: number
   readonly crash: { readonly position: ReplicaPosition; readonly atMs: number } | null
 }
@@ -59,7 +61,7 @@ export const MACHINES = { delayMs: 10, syncMs: 2, messageMs: 0.2, valueMs: 3 } a
 
 export const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
 
-/** A race begins with one write and one read, which can be followed by eye. Then the load begins. */
+/** A race begins with a single write and a single read, which the reader can follow. Then the load starts. */
 const FIRST_READ_MS = 120
 export const LOAD_FROM_MS = 200
 export const RACE_MS = 5000
@@ -86,7 +88,10 @@ export interface Request {
   readonly key: string
 }
 
-/** Draws all requests beforehand. They do not wait for answers, so a slow protocol gets no fewer of them. */
+/**
+ * Generates all requests in advance. The load is open-loop, so a slow protocol gets as many requests as a
+ * fast one.
+ */
 export function requestsOf(conditions: Conditions): Request[] {
   const rng = new Rng(conditions.seed).fork('requests')
   const requests: Request[] = [

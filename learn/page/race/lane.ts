@@ -37,9 +37,12 @@ import {
 } from './record.ts'
 
 const STEP_MS = 50
-/** No request gives up during a race. */
+/** Long enough that no request times out during a race. */
 const TIMEOUT_MS = 60_000
-/** A client has at most so many reads under way, and as many writes. Others wait, and that time counts. */
+/**
+ * The maximum number of reads, and of writes, that a client has in flight. Further requests wait in a queue,
+ * and the wait counts towards their latency.
+ */
 const WINDOW = 24
 
 /** One protocol in a race: a simulated cluster of real servers and clients, and the record of its run. */
@@ -172,7 +175,7 @@ export class Lane implements ShownLane {
     return replica === indexOfPosition(this.conditions.slow, this.conditions) ? this.conditions.slowness : 1
   }
 
-  /** Charges one end of a link for a parcel, and records the parcel when it leaves. */
+  /** Charges the CPU time of a message to its sender or receiver, and records the message when it is sent. */
   #onParcel(parcel: ParcelView, end: 'from' | 'to'): void {
     if (parcel.listener !== STORE_LISTENER) return
     const ends = { from: this.#names.indexOf(parcel.from), to: this.#names.indexOf(parcel.to) }
@@ -193,7 +196,10 @@ export class Lane implements ShownLane {
     }
   }
 
-  /** Clients that may choose ask all replicas in turn if these are alike, and otherwise the fastest one. */
+  /**
+   * If clients may choose a replica, they use round-robin when all replicas are equal, and otherwise the
+   * fastest.
+   */
   get #policy(): ReadPolicy {
     const { readsAt } = PROTOCOLS[this.protocol]
     if (readsAt !== 'any') return readsAt

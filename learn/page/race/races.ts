@@ -1,4 +1,6 @@
-/** The races of chapter 15. test/page-chapters/races.test.ts holds each sentence to its run. */
+/**
+ * The races of chapter 15. test/page-chapters/races.test.ts checks each sentence against the simulated run.
+ */
 import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
 import {
   type Conditions,

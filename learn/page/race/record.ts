@@ -1,4 +1,4 @@
-/** The record of one protocol's run, and the figures that follow from it at any moment. */
+/** The record of one protocol's run, and the statistics that are computed from it for any moment. */
 import type { Conditions, ProtocolName, Request } from './conditions.ts'
 
 /** The purpose of a message: a client's read, a value that is written, or the rest of the protocol. */
@@ -33,11 +33,11 @@ export interface LaneRecord {
   readonly flights: Flight[]
   readonly answers: Answer[]
   readonly work: Work[]
-  /** The members from each moment on. The first one takes the writes. */
+  /** The membership over time. The first member of each list takes the writes. */
   readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
-/** Times in ms. Each is null until there is an answer. */
+/** Latencies in ms. Each is null until the first answer has arrived. */
 export interface Latency {
   readonly median: number | null
   readonly p99: number | null
@@ -50,7 +50,7 @@ export interface Figures {
   readonly write: Latency
   /** Requests that have no answer yet. */
   readonly waiting: number
-  /** Includes those of clients and the heartbeats between replicas, but not those of coordinators. */
+  /** Counts client messages and heartbeats between replicas, but not the messages of coordinators. */
   readonly messagesPerAnswer: number | null
 }
 
@@ -64,11 +64,11 @@ export interface Traffic {
 export interface View extends Traffic {
   readonly figures: Figures
   readonly busy: readonly Readonly<Record<Purpose, number>>[]
-  /** The newest answer of each client. Null: it has not asked yet. */
+  /** The newest answer of each client, or null if the client has not sent a request yet. */
   readonly clients: readonly ({ readonly kind: Request['kind']; readonly tookMs: number } | 'waits' | null)[]
 }
 
-/** A lane as the page draws it: one that runs, or a still of one. */
+/** One protocol's lane as the page draws it: either a running simulation or a precomputed still picture. */
 export interface ShownLane {
   readonly protocol: ProtocolName
   readonly conditions: Conditions
@@ -92,8 +92,8 @@ export function figuresAt({ requests, answers, flights }: LaneRecord, nowMs: num
   const latency = (kind: Request['kind']) => {
     const known = given.filter(({ request }) => request.kind === kind)
     const longestMs = known.length === 0 ? Infinity : Math.max(...known.map(({ tookMs }) => tookMs))
-    // A request counts as soon as it has waited longer than any answer took. Otherwise a protocol that has
-    // stopped answering would keep its good times.
+    // Count an unanswered request once it has waited longer than the slowest answer. Otherwise a protocol
+    // that has stopped answering would keep its good latencies.
     const overdue = open.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
     return latencyOf([...known, ...overdue])
   }
@@ -118,7 +118,7 @@ function latencyOf(answers: Answer[]): Latency {
   }
 }
 
-/** Returns the share of the last second that a replica has spent on each purpose. */
+/** Returns the fraction of the last second that a replica spent on each kind of message. */
 export function busyAt(record: LaneRecord, at: { replica: number; nowMs: number }): Record<Purpose, number> {
   const busy = { read: 0, write: 0, other: 0 }
   for (const { replica, purpose, fromMs, untilMs } of record.work) {

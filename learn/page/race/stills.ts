@@ -1,7 +1,8 @@
 /**
- * A race takes seconds to compute, and a key must reach a stop at once. So the page brings along a still of
- * each stop, and shows it until its own clusters get there. The folder stills/ has a file for each race, with
- * a line for each lane. test/page-chapters/races.test.ts writes them, and fails if the cores disagree.
+ * A race takes seconds to compute, but a key press must display the next stop at once. So the page includes a
+ * precomputed still picture of each stop, and displays it until the simulation gets there. The folder stills/
+ * has a file for each race, with a line for each lane. test/page-chapters/races.test.ts writes the files, and
+ * fails if they differ from the simulation.
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
 import { type ProtocolName, requestsOf } from './conditions.ts'
@@ -9,9 +10,9 @@ import type { ShownLane, View } from './record.ts'
 
 export interface StillsLine {
   readonly protocol: ProtocolName
-  /** One for each stop. */
+  /** One view for each stop. */
   readonly views: readonly View[]
-  /** The time of each request in whole ms, for the chart. Null: it got no answer. */
+  /** The latency of each request in whole ms, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
 

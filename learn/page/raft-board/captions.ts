@@ -1,7 +1,7 @@
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 
-/** A message on its way, which is drawn as an arrow. */
+/** A message in flight, which is drawn as an arrow. */
 export interface Travelling {
   readonly from: string
   readonly to: string
@@ -38,7 +38,7 @@ export function labelOf(message: RaftMessage): string {
   }
 }
 
-/** The text for hovering: every field with its value. */
+/** Returns the tooltip of a message: every field with its value. */
 export function fieldsOf(message: RaftMessage): readonly string[] {
   const fields: string[] = []
   for (const [name, value] of Object.entries(message)) {

@@ -1,4 +1,4 @@
-/** The reader's own logs: who can be elected? */
+/** Shows which servers can win an election with the logs that the reader has entered. */
 import type { StageFrame } from '../stage/frame.ts'
 import { RaftBoard } from './raft-board.ts'
 
@@ -7,10 +7,10 @@ const ENTRIES_MAX = 12
 const TERM_MAX = 99
 
 /**
- * Lets each server stand once, on a board of its own.
+ * Lets each server run for election once, each on a fresh board.
  *
- * @param texts - of each server, the terms in its log: `5 6 7`.
- * @throws {RangeError} with a sentence for the reader, where no ensemble can come to have such logs.
+ * @param texts - for each server, the terms in its log, such as `5 6 7`.
+ * @throws {RangeError} such logs are impossible in Raft. The message is written for the reader.
  */
 export function whoCanWin(texts: Readonly<Record<string, string>>): readonly StageFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, termsOf(id, text)]))
@@ -56,7 +56,10 @@ function termsOf(id: string, text: string): readonly number[] {
   return terms
 }
 
-/** Two logs with the same term in the same place are the same up to there (Raft §5.3, Log Matching). */
+/**
+ * Checks that two logs with the same term at the same index are equal up to that index (Raft §5.3, Log
+ * Matching).
+ */
 function checkMatching(logs: Readonly<Record<string, readonly number[]>>): void {
   const ids = Object.keys(logs)
   if (ids.length < SERVERS[0] || ids.length > SERVERS[1])

@@ -1,7 +1,7 @@
 /**
- * The board of the lecture: a few servers, the terms in their logs, and the real Raft core moved by hand.
- * Nothing happens by itself, disks are instant, and messages wait until a wave of them is delivered. Each
- * wave is a frame.
+ * A few servers that run the real Raft core step by step, drawn with the terms in their logs. Nothing happens
+ * automatically, and disk writes take no time. Messages are delivered in waves, and each wave becomes one
+ * frame.
  */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
@@ -21,26 +21,29 @@ interface RaftBoardSetup {
   readonly logs: Readonly<Record<string, readonly number[]>>
   /** The term that every server has reached. Default: the highest one in any log. */
   readonly term?: number
-  /** Leaves out the rule that a higher last term beats a longer log (Raft §5.4.1). */
+  /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
 }
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
-/** Every server waits as long as it may: the scene decides who campaigns. */
+/**
+ * Gives every server the longest election timeout, so that the scene decides which server becomes a
+ * candidate.
+ */
 const LATE = { next: () => 0.999 }
 const WAVES_MAX = 60
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class RaftBoard {
   readonly frames: StageFrame[] = []
-  /** The invariant that a core found broken. The core stopped for it. */
+  /** The invariant whose violation stopped a core, or null. */
   violation: string | null = null
   readonly #servers = new Map<string, RaftNode>()
   readonly #cut = new Set<string>()
   #inFlight: Travelling[] = []
   #before = new Map<string, readonly StageSlot[]>()
   #proposals = 0
-  /** The messages in flight are copies of messages that were delivered before. */
+  /** True while the messages in flight are duplicates of messages that were delivered earlier. */
   #isOld = false
 
   constructor({ logs, term, longestLogWins = false }: RaftBoardSetup) {
@@ -85,7 +88,7 @@ export class RaftBoard {
   }
 
   /**
-   * The server comes back with what its disk held. A `forgetful` one has lost its term and its vote (Raft
+   * Restarts a server from the state on its disk. With `forgetful`, it loses its term and its vote (Raft
    * §5.1).
    */
   restart(id: string, { forgetful = false }: { readonly forgetful?: boolean } = {}): void {
@@ -95,7 +98,7 @@ export class RaftBoard {
     server.start()
   }
 
-  /** Nothing passes between the two. */
+  /** Cuts the link between two servers. */
   cut(a: string, b: string): void {
     this.#cut.add(`${a} ${b}`).add(`${b} ${a}`)
   }
@@ -104,7 +107,9 @@ export class RaftBoard {
     this.#cut.clear()
   }
 
-  /** Nobody has heard a leader for long, and this server's timer is the first to run out. */
+  /**
+   * Starts an election: no server has heard from a leader for a long time, and this server times out first.
+   */
   stand(id: string): void {
     for (const [other, { up, raft }] of this.#servers) {
       if (other === id || !up || raft.role.type === 'leader') continue
@@ -122,7 +127,7 @@ export class RaftBoard {
     this.#step(id, { type: 'propose', commands })
   }
 
-  /** A snapshot takes the place of all that this server knows to be committed (Raft §7). */
+  /** Replaces the committed entries of this server's log with a snapshot (Raft §7). */
   compact(id: string): void {
     const server = this.#server(id)
     const { commit, log } = server.raft
@@ -130,7 +135,7 @@ export class RaftBoard {
     if (lastTerm !== null) server.compact({ meta: { lastIndex: commit, lastTerm }, bytes: bytesOf('state') })
   }
 
-  /** The leader sends heartbeats, and learns from the answers what was lost. */
+  /** The leader sends heartbeats, and learns from the replies which entries were lost. */
   heartbeat(id: string): void {
     for (let tick = 0; tick < LIMITS.heartbeatTicks; tick++) this.#step(id, { type: 'tick' })
   }
@@ -142,8 +147,8 @@ export class RaftBoard {
   }
 
   /**
-   * Delivers the messages in flight, and those that they lead to, wave by wave, until there are none or
-   * `until` says so. Each wave is a frame.
+   * Delivers the messages in flight and their consequences, wave by wave, until none are left or `until`
+   * returns true. Each wave becomes one frame.
    *
    * @returns all messages that were delivered.
    */
@@ -179,7 +184,7 @@ export class RaftBoard {
     return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
   }
 
-  /** The server takes an event, and the events that this leads to on its instant disk. */
+  /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
     const finish = (effects: RaftEffects) => {
@@ -234,7 +239,9 @@ export class RaftBoard {
   }
 }
 
-/** Entries of these terms. Entries of the same index and term are the same everywhere. */
+/**
+ * Creates log entries from a list of terms. Entries with the same index and term are equal on all servers.
+ */
 const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
   terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
 

@@ -66,7 +66,10 @@ const BACKED_UP: Readonly<Record<BackupCase, string>> = {
   'log-too-short': 'The log of the follower ends at index 1 (XLen). The leader continues from index 2.',
 }
 
-/** S2 leads with 4 6 6; where does the log of S1 begin to differ? */
+/**
+ * S2 is the leader, and its log has the terms 4 6 6. It must find the index where the log of S1 begins to
+ * differ.
+ */
 export function fastBackup(which: BackupCase): readonly StageFrame[] {
   const board = new RaftBoard({ logs: { S1: FOLLOWERS[which], S2: [4, 6, 6], S3: [4, 6, 6] } })
   board.cut('S1', 'S2')
@@ -130,8 +133,8 @@ function twoLeaders(board: RaftBoard): readonly StageFrame[] {
 }
 
 /**
- * A follower returns so late that the leader has thrown away what it lacks; then the snapshot arrives once
- * more, out of the past.
+ * A follower returns after the leader has compacted the entries that the follower needs, so it gets a
+ * snapshot. Later an old duplicate of that snapshot arrives.
  */
 export function lateSnapshot(): readonly StageFrame[] {
   const board = new RaftBoard({ logs: { S1: [1, 1], S2: [1, 1], S3: [1] } })

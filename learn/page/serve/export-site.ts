@@ -13,7 +13,10 @@ import { builtPage } from './page-files.ts'
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
 
-/** Files of the same names are replaced, and all others stay. @returns the number of files written. */
+/**
+ * Writes the site. Existing files with the same names are replaced, and other files are kept. @returns the
+ * number of files written.
+ */
 export async function exportSite(
   directory: string,
   { pageDirectory = builtPage(), chapters = CHAPTERS } = {},
@@ -68,7 +71,7 @@ async function runsOf(chapter: Chapter): Promise<string> {
   return html
 }
 
-/** Each sentence of a scenario, with what the machines hold at that moment. */
+/** Renders each stop of a scenario: its sentence, and the state of the machines at that moment. */
 async function stopsOf(scenario: Scenario): Promise<readonly string[]> {
   if (scenario.kind === 'stage')
     return scenario.frames().map((frame) => escapeHtml(frame.caption) + boxes(stageLines(frame), []))
@@ -104,7 +107,7 @@ const serverLines = ({ servers }: BoardView): string[][] =>
     ]),
   ])
 
-/** @param machines - the name of each machine, and then its lines. */
+/** @param machines - for each machine, its name followed by its lines of text. */
 function boxes(machines: readonly (readonly string[])[], look: readonly string[]): string {
   const drawn = machines.map(([name = '', ...lines]) => {
     const text = lines

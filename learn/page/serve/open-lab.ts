@@ -1,4 +1,4 @@
-/** Serves the page on loopback, and beside it what a real cluster does. */
+/** Serves the page on the loopback interface, together with the live state of a real cluster. */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -9,7 +9,7 @@ import { builtPage, type PageFile, pageFiles } from './page-files.ts'
 
 /** Control over the processes that the server of the page has started itself. */
 interface Controls {
-  /** Why nothing may be done just now; null: it may. */
+  /** Returns the reason why no action is allowed right now, or null if actions are allowed. */
   busy(): string | null
   processes(): readonly { readonly name: string; readonly runs: boolean }[]
   kill(name: string): Promise<void>
@@ -17,15 +17,15 @@ interface Controls {
 }
 
 export interface LabOptions {
-  /** 0 takes a free one. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number
   readonly watch?: WatchOptions
   readonly controls?: Controls
-  /** Makes the checks of `catenary health`. It is called only while somebody looks at their page. */
+  /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientAddresses) => Promise<LiveHealth>
-  /** Answers the requests of the board with a student's replicas. */
+  /** Handles the requests of the board that displays a student's replicas. */
   readonly student?: (body: unknown) => Promise<unknown>
-  /** Default: where the build puts the page. */
+  /** The directory of the built page. Default: the build's output directory. */
   readonly pageDirectory?: string
   readonly everyMs?: number
 }
@@ -39,12 +39,12 @@ export interface Lab {
 const HOST = '127.0.0.1'
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 const EVERY_MS = 500
-/** While nobody watches, the story goes on, more slowly. */
+/** Without viewers, the polling interval is multiplied by this factor. */
 const RESTING = 2
 const WISH_CHARACTERS_MAX = 1024
 const MOVES_CHARACTERS_MAX = 1024 * 1024
 const VIEWERS_MAX = 32
-/** A viewer that reads nothing is let go before it costs memory. */
+/** A viewer is disconnected when this many bytes are waiting to be sent to it. */
 const BEHIND_BYTES_MAX = 4 * 1024 * 1024
 
 /** @throws as `listen` does, `EADDRINUSE` among others. */
@@ -62,7 +62,7 @@ class LabServer implements Lab {
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
   #looking: Promise<void> = Promise.resolve()
-  /** The checks that are under way. All viewers share them. */
+  /** The health check in progress. All viewers share it. */
   #health: Promise<LiveHealth> | null = null
 
   constructor(options: LabOptions) {
@@ -137,7 +137,7 @@ class LabServer implements Lab {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    // Another site's page must not get here under a name of its own that leads to this machine.
+    // Prevents DNS rebinding: another site's page must not reach this server through its own host name.
     if (!/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i.test(request.headers.host ?? ''))
       return void response.writeHead(403, TEXT).end('this page is served to this machine alone\n')
     const path = (request.url ?? '/').replace(/[?#].*$/s, '')
@@ -169,7 +169,8 @@ class LabServer implements Lab {
 
   async #askStudent(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { student } = this.#options
-    // A browser lets no page of another site send this type of content.
+    // Browsers do not let another site's page send this content type, so requiring it prevents forged
+    // requests.
     if (student === undefined || request.headers['content-type'] !== 'application/json')
       return void response.writeHead(403, TEXT).end('only the page of `catenary lab board` may ask this\n')
     await sendJson(response, student(await readJson(request, MOVES_CHARACTERS_MAX)))
@@ -204,7 +205,10 @@ class LabServer implements Lab {
   }
 }
 
-/** Tells the page that it has a cluster to show: it opens on that if its address names nothing else. */
+/**
+ * Marks the page as having a real cluster. The page then opens the live view, unless its URL names something
+ * else.
+ */
 const markAsLive = ({ status, body }: PageFile, path: string): PageFile['body'] =>
   status === 200 && path === '/' ? String(body).replace('<html', '<html data-live') : body
 

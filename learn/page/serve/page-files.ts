@@ -1,4 +1,4 @@
-/** The files of the built page, and nothing else of this machine. */
+/** Serves the files of the built page, and no other file on this machine. */
 import { readdir, readFile } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -22,7 +22,7 @@ const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
 export async function pageFiles(directory: string, path: string): Promise<PageFile> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
-  // Only names that are really there: no path that climbs can be among them.
+  // Serve only the names in this listing, so that a path with `..` can never match.
   const files = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
   const names = files
     .filter((entry) => entry.isFile())
@@ -38,5 +38,5 @@ export async function pageFiles(directory: string, path: string): Promise<PageFi
   return { status: 200, headers: { 'content-type': type }, body: await readFile(join(directory, wanted)) }
 }
 
-/** The built page in dist/page/, from dist/learn/page/serve/. */
+/** Returns the path of the built page, dist/page/. This file runs from dist/learn/page/serve/. */
 export const builtPage = (): string => fileURLToPath(new URL('../../../page/', import.meta.url))

@@ -1,47 +1,47 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 
 /**
- * One picture of a stage: machines in a row, what each holds, what travels between them, and a sentence. Data
- * only; the page draws it.
+ * One picture of a precomputed scenario: machines in a row, their state, the messages between them, and a
+ * caption. It is plain data, which the page draws.
  */
 export interface StageFrame {
   readonly caption: string
-  /** `Raft §5.4.1`; null where nobody but us is to be cited. */
+  /** A citation such as `Raft §5.4.1`, or null if no paper applies. */
   readonly cites: string | null
-  /** The nodes in the order in which they stand. Every frame of a scenario has the same ids. */
+  /** The nodes from left to right. Every frame of a scenario has the same ids. */
   readonly nodes: readonly StageNode[]
   readonly arrows: readonly StageArrow[]
-  /** Tells whether the frame shows a failure (`bad`), a cure (`good`), or neither. */
+  /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: StageTone
   /** Operations of clients so far, for a space-time diagram beneath; empty where the stage has no clients. */
   readonly operations: readonly StageOperation[]
 }
 
-/** The parts of a frame that a scene may name. Default: no arrows, a plain tone, and nothing cited. */
+/** The optional parts of a frame. Default: no arrows, a plain tone, and no citation. */
 export type Drawn = Partial<Pick<StageFrame, 'arrows' | 'tone' | 'cites'>>
 
 export type StageTone = 'plain' | 'good' | 'bad'
 
 export interface StageNode {
   readonly id: string
-  /** `leader`, `primary`, `client`. */
+  /** A label such as `leader`, `primary` or `client`. */
   readonly role: string
   readonly state: 'up' | 'down' | 'cut-off'
-  /** Raft's term; null on other stages. */
+  /** The Raft term, or null in scenarios without Raft. */
   readonly term: number | null
-  /** Slots of a log, first one first. Empty where it has none. */
+  /** The slots of the node's log, oldest first. Empty if it has no log. */
   readonly slots: readonly StageSlot[]
-  /** Slots that it threw away in this frame: to be shown struck out. */
+  /** The slots that the node discarded in this frame. They are drawn struck out. */
   readonly dropped: readonly StageSlot[]
-  /** The things that it knows or holds, a line each: `x = 2`. */
+  /** Lines of text that describe the node's state, such as `x = 2`. */
   readonly notes: readonly string[]
 }
 
 export interface StageSlot {
-  /** The number of its first slot, counted from 1. */
+  /** The log index of the slot, counted from 1. */
   readonly index: number
   readonly text: string
-  /** `new`: arrived in this frame. `snapshot`: its place is taken by a snapshot. */
+  /** `new`: the entry arrived in this frame. `snapshot`: a snapshot has replaced the entry. */
   readonly mark: 'plain' | 'committed' | 'new' | 'snapshot'
 }
 
@@ -49,17 +49,18 @@ export interface StageArrow {
   readonly from: string
   readonly to: string
   readonly label: string
-  /** The message in its own words, for hover and for screen readers. */
+  /** The fields of the message, for the tooltip and for screen readers. */
   readonly fields: readonly string[]
   readonly outcome: 'delivered' | 'lost' | 'refused'
 }
 
 /**
- * Called in frame `from`, answered in frame `to` (counted from 0); `to` and `output` null: no answer so far.
+ * An operation that is called in frame `from` and answered in frame `to` (counted from 0). `to` and `output`
+ * are null while it has no answer.
  */
 export interface StageOperation {
   readonly client: string
-  /** `put x = 1`, `get x`. */
+  /** A description such as `put x = 1` or `get x`. */
   readonly text: string
   readonly input: KvInput
   readonly output: KvOutput | null
@@ -68,10 +69,10 @@ export interface StageOperation {
 }
 
 /**
- * Orders the messages of one picture. A message leaves once its sender has received all that was sent to it
- * before in this picture.
+ * Orders the messages of one picture into rounds. A message is sent after its sender has received all earlier
+ * messages to it in this picture.
  *
- * @returns the turn of each message, counted from 0.
+ * @returns the round of each message, counted from 0.
  */
 export function roundsOf(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
   const free = new Map<string, number>()

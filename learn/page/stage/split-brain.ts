@@ -1,7 +1,7 @@
 /**
- * A primary, a backup, and a link between them that breaks: chapter 2. Either the backup decides by itself
- * that the primary is dead, or a third party does, and a primary answers nothing that its backup does not
- * have.
+ * The scenes of chapter 2, in which the link between a primary and its backup breaks. In the first scene, the
+ * backup decides alone that the primary is dead. In the second, a manager decides, and the primary
+ * acknowledges only writes that its backup has.
  */
 import type { StageFrame } from './frame.ts'
 import { arrow, plainNode, Story } from './story.ts'
@@ -33,7 +33,7 @@ function begin(third: boolean): Story {
   return story
 }
 
-/** Each of the two decides alone: it takes silence for death. */
+/** Each server decides alone, and assumes that the other one is dead because it is silent. */
 export function splitBrain(): readonly StageFrame[] {
   const story = begin(false)
   story.draw(
@@ -70,7 +70,7 @@ export function splitBrain(): readonly StageFrame[] {
   return story.frames
 }
 
-/** A third party decides, and says it to the new primary only once the old one can do no harm. */
+/** A third party, the manager, decides which server is the primary. */
 export function managerDecides(): readonly StageFrame[] {
   const story = begin(true)
   story.draw('The link between A and B breaks. Both can still reach the manager.', {

@@ -1,7 +1,7 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { Drawn, StageArrow, StageFrame, StageNode, StageOperation } from './frame.ts'
 
-/** How a node begins. */
+/** Creates a node in its initial state. */
 export const plainNode = (id: string, role: string, notes: readonly string[] = []): StageNode => ({
   id,
   role,
@@ -19,13 +19,13 @@ export const arrow = (
   outcome: StageArrow['outcome'] = 'delivered',
 ): StageArrow => ({ from, to, label, fields: [], outcome })
 
-/** Writes what a read found, to stand behind its question. */
+/** Formats the result of a read, to be appended to the text of the operation. */
 const readText = (output: KvOutput): string =>
   'found' in output ? ` → ${output.found === null ? 'nothing' : output.found.value}` : ''
 
 /**
- * Draws one frame after another: what was changed since the last one, and what clients called and were told
- * meanwhile.
+ * Builds the frames of a scene one after another. Each frame shows the changes, calls and answers since the
+ * previous frame.
  */
 export class Story {
   readonly frames: StageFrame[] = []
@@ -42,13 +42,13 @@ export class Story {
     this.#nodes.set(id, { ...node, ...part })
   }
 
-  /** A client calls something in the frame that is drawn next. @returns what to answer it by. */
+  /** Records that a client calls an operation in the next frame. @returns the id to pass to `answer`. */
   call(client: string, text: string, input: KvInput): number {
     this.#operations.push({ client, text, input, output: null, from: this.frames.length, to: null })
     return this.#operations.length - 1
   }
 
-  /** It is answered in the frame that is drawn next. */
+  /** Records that an operation is answered in the next frame. */
   answer(id: number, output: KvOutput): void {
     const operation = this.#operations[id]
     if (operation === undefined) throw new RangeError(`no operation ${id} on this stage`)

@@ -1,18 +1,15 @@
-/**
- * A run of a student's replicas (learn/grade), as frames to leaf through, and as a text that fits into an
- * address.
- */
+/** Converts a run of a student's replicas (learn/grade) to frames for the page, and to a text for a URL. */
 
 import { decodeData, encodeData } from '../board/base64url.ts'
 import type { StageArrow, StageFrame, StageNode } from './frame.ts'
 import { plainNode } from './story.ts'
 
 interface RunTrace {
-  /** `lab 3, failures`. */
+  /** A title such as `lab 3, failures`. */
   readonly title: string
   /** The property that does not hold, and why, in words. */
   readonly failure: string
-  /** The event in the words of the grader. */
+  /** The grader's description of each step. */
   readonly steps: readonly string[]
 }
 
@@ -21,7 +18,9 @@ const LENGTH_MAX = 200_000
 const STEPS_MAX = 2_000
 const TEXT_MAX = 2_000
 
-/** `1.` and base64url of JSON. Longer runs than an address can hold keep their last steps. */
+/**
+ * Returns `1.` followed by base64url of JSON. If the run is too long for a URL, only its last steps are kept.
+ */
 export function encodeTrace({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
   for (;;) {
@@ -31,7 +30,7 @@ export function encodeTrace({ title, failure, steps }: RunTrace): string {
   }
 }
 
-/** The reverse, for whatever stands in an address. Never throws. */
+/** Decodes the result of `encodeTrace`. It accepts any text and never throws. */
 export function decodeTrace(text: string): RunTrace | { readonly error: string } {
   const damaged = {
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
@@ -45,7 +44,9 @@ export function decodeTrace(text: string): RunTrace | { readonly error: string }
   return { title, failure, steps }
 }
 
-/** The sender and receiver that a step names. Other steps have no arrow. */
+/**
+ * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
+ */
 const SAYINGS: readonly { readonly form: RegExp; readonly outcome: StageArrow['outcome'] }[] = [
   { form: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
   { form: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
@@ -55,7 +56,7 @@ const SAYINGS: readonly { readonly form: RegExp; readonly outcome: StageArrow['o
 const ABOUT_ONE = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
 const LABEL_MAX = 40
 
-/** A frame a step, from the beginning of the run to its failure. */
+/** Returns one frame for each step, from the beginning of the run to its failure. */
 export function traceFrames({ failure, steps }: RunTrace): readonly StageFrame[] {
   const askers = new Map<string, string>()
   const arrows = steps.map((step) => arrowOf(step, askers))
@@ -99,7 +100,7 @@ function arrowOf(step: string, askers: Map<string, string>): StageArrow | null {
   return null
 }
 
-/** A message in a student's own form: its kind first, where it has one, and what else it holds. */
+/** Shortens a message in a student's own format: first its kind, if it has one, and then its other fields. */
 function inShort(text: string): string {
   if (!text.startsWith('{')) return text
   try {

@@ -1,11 +1,14 @@
-/** Two copies, and clients who write to both by themselves: chapter 3. */
+/** The scene of chapter 3 in which clients write directly to two copies. */
 import type { StageFrame } from './frame.ts'
 import { arrow, plainNode, Story } from './story.ts'
 
 const COPIES = ['A', 'B'] as const
 type Copy = (typeof COPIES)[number]
 
-/** Messages in the order in which each copy gets them: the network makes no promise about two senders. */
+/**
+ * The order in which each copy receives the writes. The network does not order messages from different
+ * senders.
+ */
 const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly value: string }[] = [
   { copy: 'A', from: 'Ann', value: '1' },
   { copy: 'B', from: 'Bob', value: '2' },

@@ -120,7 +120,8 @@ function Run() {
           brief={brief}
           over={(layout) => (
             <MessageLayer
-              // The first of several close messages lends them its label, and a story speaks of the newest.
+              // A group of nearby messages gets the label of the first one. A guided run refers to the
+              // newest, so reverse the order.
               messages={told === null ? view.messages : view.messages.toReversed()}
               hidden={view.messagesHidden}
               look={look}
@@ -148,7 +149,9 @@ function Run() {
   )
 }
 
-/** Says what cannot be drawn, and lets the rest of the page go on. */
+/**
+ * An error boundary: it displays the error if a part cannot be drawn, and the rest of the page keeps working.
+ */
 class Guarded extends Component<{ readonly children: ComponentChildren }, { readonly error: string | null }> {
   override state = { error: null }
 

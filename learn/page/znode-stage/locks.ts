@@ -1,4 +1,7 @@
-/** Four clients want one lock: all of them watch it, or each watches the one before it (ZooKeeper §2.4). */
+/**
+ * Four clients compete for one lock. Either all of them watch the lock, or each watches the client before it
+ * (ZooKeeper §2.4).
+ */
 import type { StageFrame } from '../stage/frame.ts'
 import { REQUESTS as ask, type Reply, ZnodeStage } from './znode-stage.ts'
 
@@ -9,7 +12,7 @@ function open(): ZnodeStage {
   return new ZnodeStage({ members: ['Z1'], clients: CLIENTS })
 }
 
-/** Asks, applies, and gives the answer. */
+/** Sends a request, lets the leader apply it, and returns the reply. */
 function told(
   stage: ZnodeStage,
   client: string,

@@ -37,7 +37,9 @@ function rewrite(stage: ZnodeStage): void {
 
 const found = (stage: ZnodeStage): string => stage.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
-/** The reader has got half of what it wants when the writer begins. @returns what it read. */
+/**
+ * The reader has read the first of the two znodes when the writer begins. @returns the value that it read.
+ */
 function readAThenRewrite(stage: ZnodeStage): string {
   stage.ask('reader', ask.get('/a'))
   const a = found(stage)
@@ -67,8 +69,8 @@ export function readyWithoutWatch(): readonly StageFrame[] {
 }
 
 /**
- * First interleaving: the deletion of /ready comes between the reader's steps. The watch tells it before it
- * can see anything new.
+ * First interleaving: /ready is deleted between the reader's steps. The reader receives the watch event
+ * before it can see any new data.
  */
 export function readyWithWatch(): readonly StageFrame[] {
   const stage = begin()

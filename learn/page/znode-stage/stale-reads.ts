@@ -1,6 +1,6 @@
 /**
- * Reads are answered by the member that the client is connected to, from what that has applied (ZooKeeper
- * §4.4).
+ * The member that a client is connected to answers its reads, from the entries that this member has applied
+ * (ZooKeeper §4.4).
  */
 import type { StageFrame } from '../stage/frame.ts'
 import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
@@ -11,8 +11,8 @@ const last = (stage: ZnodeStage, client: string) => {
 }
 
 /**
- * Ann writes at the leader; Bob reads at a follower that lags; `sync` brings him up to date; Ann does not go
- * back in time.
+ * Ann writes at the leader. Bob reads at a follower that lags, until `sync` brings it up to date. Ann never
+ * reads a state older than one that she has seen.
  */
 export function staleReads(): readonly StageFrame[] {
   const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })

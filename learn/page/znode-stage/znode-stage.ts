@@ -1,6 +1,6 @@
 /**
- * A few members of the coordinators' ensemble, each with the real tree, watches and request queue, over one
- * log. What is in the log is committed; each member applies it when the story says so. So a member can lag
+ * A few coordinators that share one log, each with the real znode tree, watches and request queue. Every
+ * entry in the log is committed, but a member applies it only when the scene says so. So a member can lag
  * behind for as long as a chapter needs.
  */
 import { apply } from '../../../coordinator/znodes/apply.ts'
@@ -27,7 +27,7 @@ interface Client {
   connection: number
   session: bigint
   xid: number
-  /** Highest zxid that a reply has named. */
+  /** The highest zxid that the client has seen in a reply. */
   zxid: number
 }
 
@@ -51,7 +51,7 @@ export class ZnodeStage {
   #arrows: StageArrow[] = []
   readonly #replies = new Map<string, Reply[]>()
   readonly #events = new Map<string, string[]>()
-  /** Watch events delivered so far, to anybody. */
+  /** The number of watch events delivered to all clients so far. */
   wakeUps = 0
 
   constructor(options: { readonly members: readonly string[]; readonly clients: readonly string[] }) {
@@ -68,7 +68,10 @@ export class ZnodeStage {
     return this.#story.frames
   }
 
-  /** Takes a request as far as the client's member can without applying more entries. */
+  /**
+   * Sends a request to the client's member, which processes it as far as possible without applying more
+   * entries.
+   */
   ask(client: string, request: Request): void {
     const one = this.#client(client)
     this.#arrows.push(arrow(client, one.member.name, nameOfRequest(request)))
@@ -89,8 +92,8 @@ export class ZnodeStage {
   }
 
   /**
-   * The client leaves its member, and asks another one to go on with its session. That member answers once it
-   * has applied as much.
+   * Moves the client's session to another member. That member answers once it has applied the last zxid that
+   * the client has seen.
    */
   move(client: string, to: string): void {
     const one = this.#client(client)
@@ -110,14 +113,14 @@ export class ZnodeStage {
     one.connection = connection
   }
 
-  /** Replies that the client has got since it was last asked. */
+  /** Returns the replies that the client has received since the last call. */
   takeReplies(client: string): readonly Reply[] {
     const replies = this.#replies.get(client) ?? []
     this.#replies.set(client, [])
     return replies
   }
 
-  /** Watch events that the client has got since it was last asked. */
+  /** Returns the watch events that the client has received since the last call. */
   takeEvents(client: string): readonly string[] {
     const events = this.#events.get(client) ?? []
     this.#events.set(client, [])
@@ -163,7 +166,7 @@ export class ZnodeStage {
     })
   }
 
-  /** Clients begin at the members in turn. */
+  /** Clients are assigned to the members round-robin. */
   #openSession(name: string, i: number): void {
     const names = [...this.#members.keys()]
     const member = this.#member(names[i % names.length] ?? '')
@@ -186,7 +189,7 @@ export class ZnodeStage {
       [...this.#clients.values()].find((one) => one.connection === connection && one.member.name === member)
     return {
       forward: (command) => void this.#log.push(command),
-      // What is in the log is committed: the member may answer once it has applied as much.
+      // Every entry in the log is committed, so the read index is the end of the log.
       askReadIndex: (token) => {
         this.#arrows.push(arrow(member, [...this.#members.keys()][0] ?? '', 'sync'))
         this.apply(member)
@@ -231,7 +234,7 @@ function notesOf({ tree }: StageMember): readonly string[] {
   ]
 }
 
-/** Requests, as the stories make them. */
+/** Constructors for the requests that the scenes send. */
 export const REQUESTS = {
   create: (
     path: string,

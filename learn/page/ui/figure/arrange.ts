@@ -1,6 +1,6 @@
 /**
- * Messages that are close to each other: which ones stand for others, and where their labels go, so that
- * nothing hides anything. Pure, and cheap enough for every frame.
+ * Groups message dots that are close together, and positions their labels so that nothing overlaps. The
+ * functions are pure, and cheap enough to run in every frame.
  */
 import type { Point } from './geometry.ts'
 
@@ -19,22 +19,25 @@ export interface Size {
 }
 
 export interface Dot extends Point {
-  /** The way of the message. Only messages of one way stand for each other. */
+  /** The sender and receiver of the message. Only messages with the same pair are grouped. */
   readonly way: string
-  /** Whether somebody looks at it. Then it is never hidden behind another. */
+  /** True if the visitor has selected the message. It is then never hidden behind another one. */
   readonly chosen: boolean
-  /** The size of its label, with and without the number of those behind it; null: it has none. */
+  /**
+   * Returns the size of the label, with or without the count of hidden messages. Null if the dot has no
+   * label.
+   */
   readonly label: (several: boolean) => Size | null
-  /** Places for the label, the best one first. */
+  /** The sides on which the label may be drawn, best first. */
   readonly sides: readonly Side[]
-  /** Above and below, the label is moved so that it stays between these. */
+  /** A label above or below the dot is shifted to stay between these x coordinates. */
   readonly between: readonly [left: number, right: number] | null
 }
 
 export interface DotLayout {
-  /** How many others are hidden behind this one; null: it is hidden itself. */
+  /** The number of dots hidden behind this dot, or null if this dot is hidden itself. */
   readonly behind: number | null
-  /** Centre of its label, seen from the dot; null: there is no room for one. */
+  /** The centre of the label, relative to the dot. Null if there is no room for a label. */
   readonly label: Point | null
 }
 
@@ -70,7 +73,7 @@ export function arrange(
   })
 }
 
-/** Finds the dot that stands for each dot. Most stand for themselves. */
+/** For each dot, finds the dot that represents its group. Most dots represent themselves. */
 function leadersOf(dots: readonly Dot[]): readonly number[] {
   const byWay = new Map<string, number[]>()
   return dots.map((dot, i) => {
@@ -88,14 +91,14 @@ const isClose = (a: Dot | undefined, b: Dot): boolean =>
 
 interface Room {
   readonly taken: Rect[]
-  /** The dot itself: its label may touch it. */
+  /** The rectangle of the dot itself, which its own label may overlap. */
   readonly own: Rect | null
   /** The radius of a dot. */
   readonly reach: number
   readonly width: number
 }
 
-/** The first place that is free; it is taken then. */
+/** Finds the first free position for a label, and marks it as taken. */
 function labelPosition(dot: Dot, size: Size, { taken, own, width, reach }: Room): Point | null {
   for (const side of dot.sides) {
     const from = offset(dot, size, side, reach)
@@ -130,8 +133,8 @@ const meet = (a: Rect, b: Rect): boolean =>
   a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
 
 /**
- * Breaks between words, and within one only where it is longer than a line. At most `linesMax`; the last one
- * says what is missing.
+ * Wraps text between words. A word is split only if it is longer than a line. Returns at most `linesMax`
+ * lines; the last one indicates any omitted text.
  */
 export function wrap(text: string, { characters, linesMax }: { characters: number; linesMax: number }) {
   const lines: string[] = []

@@ -2,11 +2,11 @@ import { type ComponentType, createContext } from 'preact'
 import type { ProcessView } from '../../board/view.ts'
 import { type NodeKind, NodeMenu } from './node-menu.tsx'
 
-/** The parts of a card that differ between a run in this page and real processes. */
+/** The parts of a card that differ between simulated and real processes. */
 export interface CardParts {
-  /** The name, and perhaps what can be done to the process. */
+  /** Draws the name of the process, and possibly a menu of actions. */
   readonly Name: ComponentType<{ readonly node: ProcessView; readonly kind: NodeKind }>
-  /** The bottom of the card: what is known beyond what is drawn. */
+  /** Draws additional details at the bottom of the card. */
   readonly More: ComponentType<{ readonly name: string }> | null
 }
 

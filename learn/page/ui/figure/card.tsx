@@ -2,7 +2,7 @@ import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Box } from './geometry.ts'
 
-/** A card of a row that is so narrow leaves some things out. */
+/** A card that is narrower than this, in pixels, omits some details. */
 const NARROW = 120
 
 export type CardBox = Pick<Box, 'x' | 'y' | 'width' | 'height'>
@@ -12,14 +12,14 @@ export const LookContext = createContext<readonly string[]>([])
 
 interface CardProps {
   readonly name: string
-  /** The name for screen readers, with what else is worth knowing. */
+  /** The label for screen readers: the name of the process and its most important state. */
   readonly label: string
   readonly class: string
   readonly at: CardBox
   readonly children: ComponentChildren
 }
 
-/** One process of the figure, where the layout has put it. */
+/** Draws one process of the figure at the position that the layout has given it. */
 export function Card({ name, label, class: looks, at: { x, y, width, height }, children }: CardProps) {
   const look = useContext(LookContext)
   const isLookedAt = look.includes(name.startsWith('coordinator') ? 'coordinators' : name)

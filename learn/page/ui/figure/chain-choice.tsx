@@ -1,7 +1,7 @@
 import type { ConfigView } from '../../board/view.ts'
 import { usePage } from '../run/page.ts'
 
-/** One chain is drawn at a time; where there is only one, there is nothing to choose. */
+/** Lets the visitor choose which chain is drawn. It is hidden if there is only one chain. */
 export function ChainChoice({ configs }: { readonly configs: readonly ConfigView[] }) {
   const page = usePage()
   if (configs.length < 2) return null

@@ -31,7 +31,7 @@ function OperationLine(props: { readonly operation: OperationView; readonly bad:
 interface ClientCardProps {
   readonly client: ClientView
   readonly selected: boolean
-  /** Ids of operations that the checker names, joined. */
+  /** The ids of the operations that the checker reports as contradictory, joined into one string. */
   readonly culprits: string
   readonly at: CardBox
 }

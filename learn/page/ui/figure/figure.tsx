@@ -21,20 +21,20 @@ const split = (names: string): readonly string[] => names.split(' ').filter((nam
 
 interface FigureProps {
   readonly view: Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
-  /** Null: the first one. */
+  /** The chain to draw, or null for the first chain. */
   readonly chain: string | null
-  /** Operations that the checker names. */
+  /** The ids of the operations that the checker reports as contradictory. */
   readonly culprits?: readonly number[]
-  /** True: the cards are low, and show only what a story speaks of. */
+  /** If true, the cards are smaller and show only what a guided run refers to. */
   readonly brief?: boolean
   readonly taller?: Taller
-  /** The layer between the cards, above all else. */
+  /** Draws the top layer, with the messages between the cards. */
   readonly over: (layout: Layout) => ComponentChildren
 }
 
 /**
- * Coordinators above, the chain from left to right, clients beneath: of a run in this page, or of real
- * processes.
+ * Draws a simulated or real cluster: coordinators at the top, the chain from left to right, and clients at
+ * the bottom.
  */
 export function Figure(props: FigureProps) {
   const { view, chain: wanted, culprits = [], taller = USUAL, brief = false, over } = props
@@ -91,7 +91,7 @@ export function Figure(props: FigureProps) {
   )
 }
 
-/** Lays the cards out anew only when a name, their order or the room has changed. */
+/** Recomputes the layout only when the names, their order or the available space have changed. */
 function useLayout(
   view: FigureProps['view'],
   shown: BoardView['configs'],

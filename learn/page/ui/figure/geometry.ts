@@ -1,4 +1,7 @@
-/** Lays the figure out. Pure: the same names and width give the same places. */
+/**
+ * Computes the layout of the figure. The functions are pure: the same names and width give the same
+ * positions.
+ */
 import type { BoardView, ConfigView } from '../../board/view.ts'
 
 export interface Box {
@@ -13,9 +16,9 @@ export interface Box {
 export interface Layout {
   readonly width: number
   readonly height: number
-  /** The scale of type and boxes. It is larger in a lecture. */
+  /** The scale of text and boxes. It is larger in lecture mode. */
   readonly scale: number
-  /** True: the chain runs from the top down, and the clients stand beside it. */
+  /** If true, the chain runs from top to bottom, and the clients are drawn beside it. */
   readonly upright: boolean
   readonly brief: boolean
   readonly boxes: ReadonlyMap<string, Box>
@@ -34,7 +37,10 @@ export interface Curve {
   readonly to: Point
 }
 
-/** `down` and `up`: how far below a box's top the ways to its neighbours are, to the right and back. */
+/**
+ * The dimensions of each row. `down` and `up` are the offsets from the top of a box to the two message lanes:
+ * towards the right neighbour, and back.
+ */
 const ROWS = [
   { height: 110, widest: 250, gap: 0.26, below: 68, down: 44, up: 66 },
   { height: 200, widest: 250, gap: 0.26, below: 58, down: 30, up: 56 },
@@ -47,13 +53,13 @@ const BRIEF_ROWS = [
 ] as const
 const shapeOf = (row: number, brief: boolean) => (brief ? BRIEF_ROWS : ROWS)[row] ?? ROWS[0]
 const MARGIN_TOP = 6
-/** Wide enough for a word of a message's label. */
+/** The minimum gap between boxes. It is wide enough for one word of a message's label. */
 const GAP_MIN = 58
 const CLIENT_GAP_MIN = 10
-/** A figure that is narrower, as on a phone, has its servers in one column and its clients in another. */
+/** Below this width, as on a phone, the servers are drawn in one column and the clients in another. */
 const UPRIGHT_BELOW = 560
 const UPRIGHT_WIDEST = 300
-/** The left edge and the width of those two columns, as shares of the figure's width. */
+/** The left edge and the width of the two columns, as fractions of the figure's width. */
 const COLUMNS = { servers: [0, 0.55], clients: [0.63, 0.37] } as const
 const UPRIGHT_GAP = 30
 
@@ -62,13 +68,18 @@ export const serversOf = ({ members, joining }: ConfigView): readonly string[] =
   ...(joining === null ? [] : [joining]),
 ]
 
-/** Whether several chains share no server, so that a story can show them side by side. */
+/**
+ * True if there are several chains and they share no server. A guided run can then draw them side by side.
+ */
 export function areApart(configs: readonly ConfigView[]): boolean {
   const names = configs.flatMap(serversOf)
   return configs.length > 1 && new Set(names).size === names.length
 }
 
-/** Members first, head first, then who joins, then the others: they stand at the right, out of the chain. */
+/**
+ * Orders the servers from left to right: the members from head to tail, the joining server, and then all
+ * others.
+ */
 export function serverOrder(
   servers: BoardView['servers'],
   configs: readonly ConfigView[],
@@ -85,7 +96,7 @@ export type Taller = (row: number, width: number) => number
 interface Standing {
   readonly width: number
   readonly scale: number
-  /** The height that narrow cards of a row need beyond the usual one. */
+  /** Returns the extra height that narrow cards of a row need. */
   readonly taller: Taller
   readonly brief?: boolean
   readonly coordinators: readonly string[]
@@ -94,7 +105,7 @@ interface Standing {
   readonly clients: readonly string[]
 }
 
-/** A row in which nobody stands takes no room. */
+/** Computes the layout. An empty row takes no space. */
 export function layOut({
   width,
   scale,
@@ -153,8 +164,8 @@ export const areNeighbours = (layout: Layout, from: string, to: string): boolean
 }
 
 /**
- * The way of a message. Neighbours: straight, one lane per direction. Others in the row: an arc over those
- * between. Rows: straight, a little apart.
+ * Returns the path of a message. Between neighbours it is straight, with one lane for each direction. Between
+ * other boxes of a row it is an arc. Between rows it is straight, and slightly offset for each direction.
  */
 export function curveOf(layout: Layout, from: string, to: string): Curve {
   const a = layout.boxes.get(from) ?? outside(layout)
@@ -196,7 +207,7 @@ function inColumns(a: Box, b: Box): Curve {
   return { from, bend: { x: a.row === b.row ? x + UPRIGHT_GAP : x, y }, to }
 }
 
-/** Messages that cross levels: down in one lane, up in another. */
+/** Returns the path of a message between two rows. Downward and upward messages use separate lanes. */
 function betweenRows(a: Box, b: Box): Curve {
   const down = a.row < b.row
   const apart = down ? 7 : -7
@@ -207,7 +218,7 @@ function betweenRows(a: Box, b: Box): Curve {
 
 const middle = (a: Point, b: Point): Point => ({ x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 })
 
-/** The place of somebody who is not drawn, such as the visitor's own session. */
+/** The position of a process that is not drawn, such as the visitor's own session. */
 const outside = ({ width }: Layout): Box => ({
   x: width - 8,
   y: 150,
@@ -225,7 +236,7 @@ export function pointOn({ from, bend, to }: Curve, t: number): Point {
   }
 }
 
-/** The place of a dot: it stands beside a card, never on it. */
+/** The minimum distance in pixels between a message dot and a card. */
 const CLEAR = 14
 const CLEAR_SHARE_MAX = 0.35
 const CLEAR_SHARE_OF_ARC = 0.14
@@ -242,7 +253,7 @@ export function dotOn(curve: Curve, t: number, scale = 1): Point {
 export const pathText = ({ from, bend, to }: Curve): string =>
   `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${to.x} ${to.y}`
 
-/** The place of a link's own sign, beside the line that messages use. */
+/** Returns the position of a link's fault symbol, beside the line that messages use. */
 export function signOn(layout: Layout, from: string, to: string): Point {
   const curve = curveOf(layout, from, to)
   const { x, y } = pointOn(curve, 0.5)
@@ -250,7 +261,10 @@ export function signOn(layout: Layout, from: string, to: string): Point {
   return { x, y: y + (curve.from.x < curve.to.x ? 18 : -18) * layout.scale }
 }
 
-/** The cross of a cut link. It is nearer to a coordinator or a client, clear of the arcs between servers. */
+/**
+ * Returns the position of the cross on a cut link. It is closer to the coordinator or client, so that it
+ * avoids the arcs between servers.
+ */
 export function crossOn(layout: Layout, from: string, to: string): Point {
   const pull = (name: string) => [0.32, 0, 0.12][layout.boxes.get(name)?.row ?? 1] ?? 0
   return pointOn(curveOf(layout, from, to), 0.5 - pull(from) + pull(to))

@@ -7,10 +7,10 @@ const WIDTH = 280
 const FIELDS_MAX = 14
 const OTHERS_MAX = 8
 
-/** All fields of a message; of a pinned one, what can be done to it. */
+/** Shows all fields of a message. For a pinned message it also offers actions. */
 export function Inspector(props: {
   readonly message: MessageView
-  /** All messages on the same way, this one too. Some may be hidden behind it. */
+  /** All messages with the same sender and receiver, including this one. Some may be hidden behind it. */
   readonly others: readonly MessageView[]
   readonly at: Point
   readonly layout: Layout
@@ -88,7 +88,7 @@ function Choices({ id }: Pick<MessageView, 'id'>) {
   )
 }
 
-/** Lists the messages that go the same way. Some of them are hidden behind the one that is shown. */
+/** Lists the messages with the same sender and receiver. Some of them are hidden behind the displayed one. */
 function Others({ messages }: { readonly messages: readonly MessageView[] }) {
   const page = usePage()
   if (messages.length === 0) return null

@@ -10,7 +10,7 @@ interface LinkLayerProps {
   readonly heads: string
 }
 
-/** The chain itself, the ensemble's mesh, and what is wrong with any link. */
+/** Draws the links of the chain, the links between coordinators, and the faults of any link. */
 export const LinkLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
   const { chain, boxes } = layout
   const pairs = chain

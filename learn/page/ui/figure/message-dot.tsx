@@ -1,6 +1,6 @@
 import type { MessageView } from '../../board/view.ts'
 
-/** The rough width of a character in a label. To measure each label would cost more than to draw it. */
+/** Estimated text sizes in a label, in pixels. Measuring each label would cost more than drawing it. */
 export const SIZE = { character: 6.6, line: 13, halo: 4 } as const
 
 export const PLANE_SHAPES: Readonly<Record<MessageView['plane'], string>> = {
@@ -16,17 +16,20 @@ function describe({ label, from, to, held }: MessageView): string {
 }
 
 const LINE = '1.09em'
-/** The place of the first line, in lines, which centres all of them where the label is. */
+/** Returns the vertical offset of the first line, in lines, that centres a label of `count` lines. */
 const firstLine = (count: number): number => 1.09 * (0.81 - count / 2)
 
 interface MessageDotProps {
   readonly message: MessageView
-  /** The lines of its label; none: it has no label. */
+  /** The lines of the label. Empty if the dot has no label. */
   readonly lines: readonly string[]
   readonly pinned: boolean
   readonly lookedAt: boolean
   readonly scale: number
-  /** Gets the element, to move it, place its label, and count those behind it. */
+  /**
+   * Receives the SVG element. The caller uses it to move the dot, position the label, and show the count of
+   * hidden messages.
+   */
   readonly hold: (group: SVGGElement | null) => void
   readonly onHover: (on: boolean) => void
   readonly onPin: () => void

@@ -25,16 +25,18 @@ import {
 import { Inspector } from './inspector.tsx'
 import { MessageDot, SIZE } from './message-dot.tsx'
 
-/** Labels are left out where there are more messages: they would only flicker. */
+/** With more messages than this, labels are omitted because they would only flicker. */
 const LABELS_MAX = 24
 const LINES_MAX = 3
 const LINE_CHARACTERS = 24
-/** `+99` */
+/** The length of the count of hidden messages, such as `+99`. */
 const MORE_CHARACTERS = 3
-/** A message stands in the middle of its way where the reader wants no motion. */
+/** If the reader prefers reduced motion, a message is drawn at the middle of its path. */
 const STILL = 0.5
 const STUCK = 0.12
-/** Held ones of one way stand beside each other; of more than these, some stand for others. */
+/**
+ * Up to this many held messages of one link are drawn side by side. Further ones are hidden behind the last.
+ */
 const BESIDE_MAX = 4
 const BESIDE = 15
 /** The gap between a label and the cards at both sides. */
@@ -53,7 +55,7 @@ interface Drawn {
   readonly message: MessageView
   readonly way: string
   readonly curve: Curve
-  /** The shift of a held message away from a place where it would lie on others. */
+  /** The offset that keeps a held message from covering other messages. */
   readonly aside: Point
   readonly lines: readonly string[]
   readonly sides: readonly Side[]
@@ -90,15 +92,15 @@ function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Dra
 }
 
 /**
- * Beneath a message that goes back, above one that goes on: so those of two lanes do not meet. Between rows:
- * beside it.
+ * Returns the sides for a message's label. Within a row, it is above a message that moves right and below one
+ * that moves left, so that labels of the two lanes do not collide. Between rows, it is beside the message.
  */
 function sidesOf(curve: Curve, along: boolean): readonly Side[] {
   if (!along) return ['right', 'left', 'above', 'below']
   return curve.from.x > curve.to.x ? ['below'] : ['above']
 }
 
-/** The size of the label, with a line that says how many are behind it. */
+/** Returns the size of the label, including the line with the count of hidden messages. */
 function sizeOf({ lines, message }: Drawn, several: boolean, scale: number): Size | null {
   const count = lines.length + (several ? 1 : 0)
   if (count === 0 || message.routine) return null
@@ -106,7 +108,7 @@ function sizeOf({ lines, message }: Drawn, several: boolean, scale: number): Siz
   return { width: longest * SIZE.character * scale + SIZE.halo, height: count * SIZE.line * scale }
 }
 
-/** An element and the last values that were set on it, so that they are not set again. */
+/** An element with the values that were last set on it, to avoid redundant DOM updates. */
 interface Held {
   readonly group: SVGGElement
   said: string
@@ -124,7 +126,7 @@ function paint(
   const said = `${behind} ${label?.x} ${label?.y}`
   if (said === held.said) return
   held.said = said
-  // A story speaks of one message, and a count of those behind it would only raise questions.
+  // A guided run refers to a single message, so a count of hidden messages would only confuse the reader.
   const several = !brief && behind !== null && behind > 0
   group.classList.toggle('behind', behind === null)
   group.classList.toggle('several', several)
@@ -140,7 +142,7 @@ function paint(
 interface MessageLayerProps {
   readonly messages: readonly MessageView[]
   readonly hidden: number
-  /** The ways whose messages are highlighted, such as `n2>n1`. */
+  /** The directions whose messages are highlighted, such as `n2>n1`. */
   readonly look: readonly string[]
   readonly faults: readonly LinkFaultView[]
   readonly layout: Layout
@@ -235,7 +237,7 @@ function useMovingDots(
   return groups
 }
 
-/** Draws the ways that a stop highlights, so that a message which stands still shows where it goes. */
+/** Draws the paths that a stop highlights, so that the direction of a paused message is visible. */
 function Ways({ look, layout }: Pick<MessageLayerProps, 'look' | 'layout'>) {
   return look.map((way) => {
     const [from = '', to] = way.split('>')

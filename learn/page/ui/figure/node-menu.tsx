@@ -59,7 +59,7 @@ interface NodeMenuProps {
   readonly kind: NodeKind
 }
 
-/** Everything bad that can be done to one process, and its cure. */
+/** The menu of faults that the visitor can inject into one process, and of their repairs. */
 export function NodeMenu({ node, kind }: NodeMenuProps) {
   const { runner } = usePage()
   const { name, state, slowMs, clockRate } = node

@@ -16,14 +16,14 @@ import { ProcessNote } from './node-menu.tsx'
 
 const RING = 2 * Math.PI * 8
 const SLOTS_MAX = 7
-/** The widths of a slot with a number of two digits, and of three. */
+/** The width of a log slot with a two-digit number, and with a three-digit number. */
 const SLOT_WIDTH = 20
 const WIDER_SLOT = 25
 const THREE_DIGITS = 100
 /** The digits of a slot's number that are shown. The slot’s title has all of them. */
 const DIGITS_SHOWN = 3
 
-/** Drains as the lease runs out. */
+/** Draws a ring that empties as the lease runs out. */
 function LeaseRing({ lease }: { readonly lease: LeaseView | null }) {
   const arc = useRef<SVGCircleElement>(null)
   const root = useRef<SVGSVGElement>(null)
@@ -174,7 +174,7 @@ interface ServerCardProps {
   readonly chain: string
   /** True: other chains are drawn beside this one. */
   readonly namesChain: boolean
-  /** The epoch of the committed configuration, to tell who believes in an older one. */
+  /** The epoch of the committed configuration. It shows which replicas still use an older one. */
   readonly epoch: number
   readonly isWide: boolean
   readonly at: CardBox

@@ -9,10 +9,13 @@ const INTRODUCED_IN = 8
 /** The stories from this chapter on are about the data servers alone. */
 const COMPARISON = 15
 
-/** Whether the runs of a chapter are told without the coordinators. They are there, and are not drawn. */
+/** True if the runs of a chapter hide the coordinators. The coordinators still run, but are not drawn. */
 const hidesCoordinators = ({ number }: Chapter): boolean => number < INTRODUCED_IN || number >= COMPARISON
 
-/** The part of a view that a story shows: coordinators are absent or quiet, unless they are the subject. */
+/**
+ * Returns the part of a view that a guided run displays. Coordinators or their messages are hidden, unless
+ * the run is about them.
+ */
 export function toldView({ state, runner }: Page, view: BoardView): BoardView {
   const chapter = chapterOf(state.chapter)
   if (state.scenario === null || chapter === null) return view

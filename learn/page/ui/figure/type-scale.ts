@@ -1,13 +1,13 @@
 import type { PageState } from '../run/page.ts'
 
-/** The height of type in the figure at the usual scale, in pixels. */
+/** The font size in the figure at the normal scale, in pixels. */
 export const TYPE_PX = 14
-/** A window that is narrower is a phone's. */
+/** A window that is narrower than this is assumed to be on a phone. */
 const PHONE_BELOW = 580
 
 /**
- * Returns the scale of type and figure. In a lecture and in an embedded scene, everything that a story needs
- * has room in the window, and is as large as that allows. A real cluster has more to show.
+ * Returns the scale of the text and the figure. In lecture mode and in an embedded scene, it is the largest
+ * scale at which a guided run fits into the window. A real cluster needs more space.
  */
 export function typeScale({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || innerWidth < PHONE_BELOW) return 1

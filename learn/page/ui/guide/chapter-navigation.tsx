@@ -2,7 +2,7 @@ import { CHAPTERS } from '../../chapters/chapters.ts'
 import { type Page, usePage } from '../run/page.ts'
 import { openChapter } from './open-scenario.ts'
 
-/** Leads to the chapter before, or to the next one. The welcome is before the first chapter. */
+/** Opens the previous or the next chapter. The welcome page comes before the first chapter. */
 export function changeChapter(page: Page, by: -1 | 1): void {
   const to = indexOf(page.state.chapter) + by
   if (to < CHAPTERS.length) void openChapter(page, CHAPTERS[to]?.id ?? null)

@@ -9,7 +9,7 @@ import { chapterOf, openChapter, openPosition } from './open-scenario.ts'
 import { Welcome } from './welcome.tsx'
 
 const FOLDER = '../../../../docs/guide/'
-/** The chapters' texts as HTML, which learn/page/guide-text.ts makes of them. */
+/** The texts of the chapters, which learn/page/guide-text.ts converts to HTML. */
 const TEXTS: Readonly<Record<string, string>> = import.meta.glob('../../../../docs/guide/[0-9]*.md', {
   import: 'default',
   eager: true,

@@ -1,11 +1,11 @@
-/** Operations as bars, a row for each client, the ones in question marked. */
+/** Draws operations as bars, with one row for each client. Contradictory operations are marked. */
 
 interface ChartOperation {
   readonly id: number
   readonly client: string
   readonly text: string
   readonly from: number
-  /** Null: no answer. */
+  /** The time of the answer, or null if there is none. */
   readonly to: number | null
 }
 

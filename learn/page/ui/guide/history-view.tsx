@@ -27,7 +27,8 @@ const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_STEP, Arr
 const percent = (time: number) => `${(100 * time) / TIME_END}%`
 
 /**
- * A history whose operations the visitor drags. The checker is silent until it is asked, or a bar changes.
+ * A history whose operations the visitor can drag. The verdict is hidden until the visitor asks for it or
+ * changes a bar.
  */
 export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)

@@ -5,7 +5,7 @@ import { usePage } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
 import { openPosition, positionOf } from './open-scenario.ts'
 
-/** The one line above a lecture's picture: the chapter, its slides, and the way out. */
+/** The top bar in lecture mode: the chapter's title, a choice of its slides, and an exit button. */
 export function LectureStrip() {
   const page = usePage()
   const position = positionOf(page)

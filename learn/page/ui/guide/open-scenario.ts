@@ -6,7 +6,7 @@ import type { Page } from '../run/page.ts'
 export const chapterOf = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
-/** The place of the guide that is shown. Null: the welcome, or a run of the visitor's own. */
+/** Returns the displayed position in the guide, or null on the welcome page and in the visitor's own run. */
 export function positionOf({ state, runner }: Page): GuidePosition | null {
   const chapter = chapterOf(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
@@ -19,7 +19,7 @@ export function positionOf({ state, runner }: Page): GuidePosition | null {
   }
 }
 
-/** Opens a chapter at its question. Null opens the welcome, with a new run. */
+/** Opens a chapter at its quiz question. With null, it opens the welcome page with a new run. */
 export function openChapter(page: Page, id: string | null): Promise<void> {
   const chapter = chapterOf(id)
   if (chapter !== null) return openPosition(page, { chapter, slide: 'question', stop: 0 })

@@ -2,7 +2,7 @@ import type { Chapter } from '../../chapters/chapter.ts'
 import { usePage } from '../run/page.ts'
 import { StopBar } from './stop-bar.tsx'
 
-/** A chapter's question: before the run to predict, and after the run with its answer. */
+/** A chapter's quiz. Before the run it asks for a prediction, and after the run it shows the answer. */
 export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter }) {
   const page = usePage()
   const { predictions, quiz } = page.state

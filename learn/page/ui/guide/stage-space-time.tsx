@@ -13,14 +13,13 @@ import {
 import { useWidth } from '../parts/use-width.ts'
 import { usePage } from '../run/page.ts'
 
-/** The number of pictures that have room beside each other, with their labels. */
+/** The number of frames that fit side by side, with their labels. */
 const ACROSS = 10
-/** The share of a picture's time that an arrow takes. */
+/** The fraction of a frame's time that an arrow takes. */
 const FLIGHT = 0.8
 
 /**
- * All pictures up to this one at once, as the board draws its runs: time goes to the right, a step for each
- * picture.
+ * Draws all frames up to the current one as a space-time diagram. Time runs to the right, one step per frame.
  */
 export function StageSpaceTime(props: {
   readonly frames: readonly StageFrame[]
@@ -97,7 +96,7 @@ function arrowsOf(frames: readonly StageFrame[]): readonly ArrowView[] {
   })
 }
 
-/** Chooses the colour of an arrow by who speaks. */
+/** Chooses the colour of an arrow from the roles of its sender and receiver. */
 function planeOf(nodes: readonly StageNode[], ...ends: readonly string[]): Plane {
   const roles = nodes
     .filter(({ id }) => ends.includes(id))

@@ -10,12 +10,12 @@ import { StageSpaceTime } from './stage-space-time.tsx'
 import { StopBar } from './stop-bar.tsx'
 
 const PLAY_MS = 2600
-/** Eight messages have room here, each with its label. No picture has more. */
+/** High enough for eight messages with their labels. No frame has more. */
 const HEIGHT = 226
 
 const rem = (pixels: number): string => `${pixels / TYPE_PX}rem`
 
-/** A scenario that was computed beforehand: leafed through like slides. */
+/** Displays a precomputed scenario frame by frame, like slides. */
 export function StageView({ scenario }: { readonly scenario: StageScenario }) {
   const [frames, setFrames] = useState<readonly StageFrame[]>(() => scenario.frames())
   const page = usePage()

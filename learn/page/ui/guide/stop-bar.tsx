@@ -13,21 +13,23 @@ interface StopBarProps {
   /** Plays or pauses. Without it, there is no such button. */
   readonly onPlay?: () => void
   readonly tone?: 'plain' | 'good' | 'bad'
-  /** The sentence. */
+  /** The sentence that explains the current stop. */
   readonly children?: ComponentChildren
 }
 
 /** More stops than these get a slider instead of a button each. */
 const NUMBERED_MAX = 8
-/** A reader who only leafs through the slides causes no recording. */
+/**
+ * The delay before a neighbouring run is recorded, so that paging quickly through the slides records nothing.
+ */
 const PREPARE_AFTER_MS = 150
 
 const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : titleOf(slide)
 
 /**
- * One sentence, and the buttons that lead through a slide and on to the next one. The arrow keys, a clicker
- * and Space do what the buttons do.
+ * Displays the current sentence, and the buttons that step through a slide and on to the next one. The arrow
+ * keys, Space and a presentation remote work like the buttons.
  */
 export function StopBar(props: StopBarProps) {
   const { at = 0, count = 1, onGo, playing, onPlay, tone = 'plain', children } = props
@@ -85,7 +87,7 @@ export function StopBar(props: StopBarProps) {
   )
 }
 
-/** Records a neighbouring run while the reader is in the half of this slide that is nearer to it. */
+/** Records the run of a neighbouring slide in the background, so that it opens without delay. */
 function usePrepared(next: Slide | undefined): void {
   const { runner } = usePage()
   useEffect(() => {

@@ -4,7 +4,7 @@ import 'uplot/dist/uPlot.min.css'
 
 interface ChartLine {
   readonly label: string
-  /** A custom property of the page's colours. */
+  /** The name of a CSS custom property that holds the colour. */
   readonly colour: string
   readonly dashed?: boolean
   readonly values: readonly (number | null)[]
@@ -19,10 +19,10 @@ interface ChartProps {
 }
 
 const HEIGHT = 190
-/** Seconds between the times that are written beneath. */
+/** The possible intervals between labels on the time axis, in seconds. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
-/** Lines over time. The title tells those who cannot see it the newest numbers. */
+/** A line chart over time. Its title gives the newest values to screen readers. */
 export function Chart({ title, unit, times, lines }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | null>(null)
@@ -42,7 +42,7 @@ export function Chart({ title, unit, times, lines }: ChartProps) {
   useEffect(() => {
     const { current } = plot
     current?.setData([[...times], ...lines.map(({ values }) => [...values])] as uPlot.AlignedData)
-    // Until somebody points at a moment, the legend tells of now.
+    // The legend shows the newest values, unless the cursor points at another moment.
     if (current?.cursor.idx == null) current?.setLegend({ idx: times.length - 1 })
   }, [times, lines])
   return (

@@ -1,6 +1,6 @@
 /**
- * Works out what travels on the links of a real chain. Nobody sees single messages there, but two looks tell
- * how many there were. Pure.
+ * Estimates the traffic on the links of a real chain. Single messages are not visible, so it compares the
+ * counters of two snapshots. The functions are pure.
  */
 import type { LiveChain, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 
@@ -8,18 +8,18 @@ export interface LinkFlow {
   readonly from: string
   readonly to: string
   /**
-   * Entries that the successor has got, a second, and that the predecessor has learnt to be committed. Null:
-   * one of them did not answer.
+   * Entries per second that the successor received, and that the predecessor learnt to be committed. Null if
+   * one of the two did not answer.
    */
   readonly entriesPerSecond: number | null
   readonly acksPerSecond: number | null
   /** The time from sending an entry until it is known to have arrived. */
   readonly hopMs: number | null
-  /** Entries that the successor is not known to have. */
+  /** The number of entries that the successor has not confirmed. */
   readonly lag: number | null
 }
 
-/** @param before - an earlier look at the same cluster; null: there is none yet. */
+/** @param before - an earlier snapshot of the same cluster, or null if there is none yet. */
 export function flowsOf(
   before: LiveSnapshot | null,
   now: LiveSnapshot,
@@ -42,8 +42,8 @@ export function flowsOf(
 }
 
 /**
- * How much a number of a replica grows in a second. Null: it is another incarnation's, or one of the looks
- * lacks it.
+ * Returns the increase per second of a replica's counter. Returns null if the server restarted in between, or
+ * a snapshot lacks the counter.
  */
 export function growth(
   before: LiveSnapshot | null,

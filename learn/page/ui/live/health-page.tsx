@@ -1,4 +1,4 @@
-/** Shows what `catenary health` finds, again and again. */
+/** Shows the results of `catenary health`, and refreshes them regularly. */
 import { useEffect, useState } from 'preact/hooks'
 import type { LiveHealth } from '../../../live/snapshot.ts'
 

@@ -1,6 +1,6 @@
 /**
- * A real cluster as the board shows a run: what its processes tell of themselves, in the board's own terms.
- * Pure.
+ * Converts the status of a real cluster to the view that the board draws for a simulated run. The functions
+ * are pure.
  */
 
 import type { LiveCoordinator, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
@@ -22,7 +22,7 @@ type LiveBoard = Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'confi
 const SLOTS_MAX = 9
 const NOT_ASKED = 'not among the addresses that are asked'
 
-/** The names of roles, by what `/status` calls them. */
+/** Maps the role names in `/status` to those of the board. */
 const ROLES: Readonly<Record<string, ReplicaRole>> = {
   head: 'head',
   middle: 'middle',
@@ -36,13 +36,13 @@ const ROLES: Readonly<Record<string, ReplicaRole>> = {
 const RAFT_ROLES: readonly RaftRole[] = ['leader', 'follower', 'candidate', 'pre-candidate']
 
 interface LiveMoment {
-  /** When the snapshot came, by the clock that the rings are drawn with. */
+  /** The arrival time of the snapshot, by the clock that animates the lease rings. */
   readonly atMs: number
-  /** The length of a fresh lease: the longest that was seen. */
+  /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
 }
 
-/** @param chain - the one that is drawn; servers that are only in others are left out. */
+/** @param chain - the chain to draw. Servers that belong only to other chains are omitted. */
 export function liveBoard(snapshot: LiveSnapshot, chain: string | null, moment: LiveMoment): LiveBoard {
   const configs = snapshot.chains.map((each): ConfigView => each)
   const drawn = configs.find((each) => each.chain === chain) ?? configs[0] ?? null
@@ -107,7 +107,7 @@ function replicaView(replica: LiveReplica): ReplicaView {
   }
 }
 
-/** Their numbers are all that is known of them. */
+/** Returns the newest log slots. The status reports only the numbers of entries, not their content. */
 function slotsOf({ last, commit, epoch }: LiveReplica): ChainEntryView[] {
   const count = Math.min(SLOTS_MAX, last)
   return Array.from({ length: count }, (_, i) => {
@@ -140,7 +140,7 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
   }
 }
 
-/** Finds what is known of a process beyond the drawing; null for a server that nobody asks. */
+/** Returns the reason why there is no status from a process, or null if the process answers. */
 export function whyIsSilent(snapshot: LiveSnapshot, name: string): string | null {
   const process = [...snapshot.servers, ...snapshot.coordinators].find((each) => each.name === name)
   if (process === undefined) return NOT_ASKED

@@ -6,11 +6,11 @@ import { shortName } from '../figure/node-menu.tsx'
 import { whyIsSilent } from './live-board.ts'
 import { shortNumber } from './short-number.ts'
 
-/** The real cluster, for the parts of cards that only it has. */
+/** The data for the parts of a card that exist only in a real cluster. */
 export interface CardData {
   readonly snapshot: LiveSnapshot
   readonly controls: LiveControls | null
-  /** A second, of a server in the chain that is drawn; null: not known. */
+  /** Returns the version queries per second of a server in the displayed chain, or null if unknown. */
   readonly versionQueries: (server: string) => number | null
   readonly act: (process: string, what: 'kill' | 'restart') => void
 }
@@ -43,7 +43,9 @@ export const LIVE_PARTS: CardParts = {
   },
 }
 
-/** Stops or starts a process. It is shown only for those that the server of the page has started. */
+/**
+ * A button that stops or starts a process. It appears only for processes that the page's web server started.
+ */
 export function ActButton({ name }: { readonly name: string }) {
   const cardData = useContext(CardDataContext)
   const process = cardData?.controls?.processes.find((each) => each.name === name)

@@ -7,17 +7,17 @@ export interface RatePoint {
 }
 
 export interface LiveState {
-  /** `alone`: nobody serves a cluster to this page. */
+  /** `alone` means that the page is served without a cluster. */
   readonly status: 'connecting' | 'alone' | 'live' | 'lost'
   readonly snapshot: LiveSnapshot | null
-  /** When it came, by the clock of this browser. */
+  /** The arrival time of the snapshot, by the browser's clock. */
   readonly cameMs: number
   /**
-   * Numbers that only grow are compared with those of some looks ago, because the time of one look is known
-   * badly.
+   * The last few snapshots. Rates are computed across several polls, because the time of a single poll is
+   * imprecise.
    */
   readonly before: readonly LiveSnapshot[]
-  /** The longest that was seen: that of a fresh one, more or less. */
+  /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
   readonly story: readonly StoryLine[]
   readonly points: readonly RatePoint[]
@@ -25,10 +25,10 @@ export interface LiveState {
 }
 
 const STORY_MAX = 500
-/** Five minutes of two looks a second. */
+/** Five minutes at two polls per second. */
 const POINTS_MAX = 600
 
-/** Two seconds. */
+/** Two seconds at two polls per second. */
 const BEFORE_MAX = 4
 
 const NOTHING: LiveState = {
@@ -43,8 +43,8 @@ const NOTHING: LiveState = {
 }
 
 /**
- * The stream of the server of this page, for as long as the view is shown. The browser connects again by
- * itself.
+ * Subscribes to the web server's event stream while the view is displayed. The browser reconnects
+ * automatically.
  */
 export function useLiveStream(): LiveState {
   const [state, setState] = useState(NOTHING)
@@ -74,7 +74,7 @@ export function useLiveStream(): LiveState {
   return state
 }
 
-/** @param anew - the event is the first of a connection, and brings the whole story. */
+/** @param anew - true for the first event of a connection, which carries the whole event log. */
 function after(old: LiveState, event: LiveEvent & { type: 'look' }, anew: boolean): LiveState {
   const { snapshot, story, controls } = event
   return {
@@ -89,7 +89,7 @@ function after(old: LiveState, event: LiveEvent & { type: 'look' }, anew: boolea
   }
 }
 
-/** @returns what went wrong, or null. */
+/** @returns an error message, or null on success. */
 export async function act(token: string, process: string, what: 'kill' | 'restart'): Promise<string | null> {
   try {
     const body = JSON.stringify({ token, process, do: what })

@@ -1,4 +1,4 @@
-/** A real cluster, as its processes tell it; they may die while it is shown. */
+/** Displays a real cluster from the status that its processes report. Processes may die at any time. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { LiveChain, LiveRates, LiveSnapshot, StoryLine } from '../../../live/snapshot.ts'
@@ -74,7 +74,7 @@ function Alone() {
   )
 }
 
-/** Room for rates, the address and a button: in narrow cards they take more lines. */
+/** Extra height for the rates, the address and a button, which need more lines in narrow cards. */
 const TALLER: Taller = (row, width) => {
   if (row === 0) return width < WIDE ? 90 : 68
   return width < NARROW ? 138 : width < WIDE ? 70 : 40
@@ -83,7 +83,7 @@ const NARROW = 120
 const WIDE = 185
 const EVERY_MS = 100
 
-/** Rings drain while no news comes. */
+/** Uses real time, so that the lease rings keep emptying between snapshots. */
 const WALL_CLOCK: Clock = {
   onPaint: (painter) => {
     painter(Date.now())
@@ -148,7 +148,7 @@ function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly cha
   )
 }
 
-/** Nobody knows what they are, so that they have no place on the board. */
+/** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
 function Unidentified({ unidentified }: { readonly unidentified: LiveSnapshot['unidentified'] }) {
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">

@@ -2,7 +2,7 @@ import type { CaptionView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePage } from '../run/page.ts'
 
-/** Which code has just run, where it is, and which section it carries out. */
+/** Shows the function that has just run, its file, and the section of the paper that it implements. */
 export const CaptionBar = memo(({ caption }: { readonly caption: CaptionView | null }) => {
   const page = usePage()
   if (caption === null) return <p class="caption">Nothing has happened yet. Press play, or send a request.</p>

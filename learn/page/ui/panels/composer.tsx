@@ -43,11 +43,11 @@ function operationOf({ type, key, value, expect, at, consistency, bound }: Draft
   return type === 'delete' ? { type, key } : { type, key, value }
 }
 
-/** The next value of its own accord, so that repeated writes can be told apart. */
+/** Suggests the next value to write, so that repeated writes have different values. */
 const following = (value: string): string => (/^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value)
 
 interface ComposerProps {
-  /** Names, joined by spaces. */
+  /** The names of the clients, separated by spaces. */
   readonly clients: string
   readonly servers: string
   readonly chosen: string

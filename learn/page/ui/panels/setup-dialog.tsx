@@ -33,7 +33,7 @@ const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] =
   ['memory', 'memory: a write waits for no disk'],
 ]
 
-/** A new run, from a seed and options; what the store is like if a rule is left out. */
+/** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
 export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePage()
   const [options, setOptions] = useState<BoardOptions>(page.runner.board?.options ?? DEFAULT_OPTIONS)

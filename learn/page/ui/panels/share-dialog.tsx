@@ -26,7 +26,7 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePage()
   const [said, setSaid] = useState('')
   const board = showsBoard(page.state) ? page.runner.board : null
-  // An address of a file would lead nowhere on another computer.
+  // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
   const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${exactAddress(page)}`
   const scenario = board?.toScenario() ?? ''

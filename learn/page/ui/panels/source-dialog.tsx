@@ -4,7 +4,8 @@ import { usePage } from '../run/page.ts'
 
 const ROOT = '../../../../'
 /**
- * The sources that captions can name. They are part of the page, so that they are there without a network.
+ * The source files that captions refer to. They are bundled with the page, so that they are available
+ * offline.
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
@@ -19,7 +20,7 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   { query: '?raw', import: 'default', eager: true },
 )
 
-/** The function that has just run, in its file. */
+/** Shows the source file of the function that has just run. */
 export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
   const { runner } = usePage()
   const marked = useRef<HTMLElement>(null)

@@ -1,4 +1,6 @@
-/** The space-time diagram on a canvas: thousands of arrows a frame are too many for elements. */
+/**
+ * Draws the space-time diagram on a canvas. DOM elements would be too slow for thousands of arrows per frame.
+ */
 import type { ArrowView, MarkView, OperationView, Plane } from '../../board/view.ts'
 
 export interface Span {
@@ -6,7 +8,7 @@ export interface Span {
   readonly toMs: number
 }
 
-/** The row of a process: its name at the left, and what it asked for as bars. */
+/** The row of a process: its name at the left, and its operations as bars. */
 export interface Row {
   readonly name: string
   readonly isDown: boolean
@@ -35,7 +37,7 @@ const BAR = 8
 
 export const heightOf = (rows: number): number => TOP + ROW * rows + 6
 
-/** The time at a place of the canvas; null where the names are. */
+/** Returns the time at an x coordinate of the canvas, or null within the column of names. */
 export function momentAt(x: number, width: number, { fromMs, toMs }: Span): number | null {
   const share = (x - LEFT) / (width - LEFT - RIGHT)
   return share < 0 ? null : fromMs + share * (toMs - fromMs)
@@ -91,13 +93,16 @@ export function drawSpaceTime(canvas: HTMLCanvasElement, picture: Picture, paint
 }
 
 const LABELS_MAX = 80
-/** The opacity of the ground behind a label: arrows show through, and the label can be read. */
+/** The opacity of a label's background. Arrows stay visible through it, and the label stays readable. */
 const BEHIND_ALPHA = 0.7
-/** How wide one is, more or less: measuring each label would take longer than drawing it. */
+/** The estimated width of a character in pixels. Measuring each label would take longer than drawing it. */
 const CHARACTER = 5.8
-/** An arrow that is narrower than this share of half its label has none, or nobody could tell whose it is. */
+/**
+ * An arrow gets no label if it is narrower than this fraction of half the label's width. It would be unclear
+ * which arrow the label belongs to.
+ */
 const ALONG_LEAST = 0.5
-/** Room for half of a time that is written at the right edge. */
+/** The right margin, which fits half of a time label. */
 const EDGE = 24
 const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 60_000]
 
@@ -177,7 +182,7 @@ interface Taken {
   readonly y: number
 }
 
-/** Written only where it hides no other. */
+/** Draws a label, unless it would cover another label. */
 function label(
   context: CanvasRenderingContext2D,
   taken: Taken[],

@@ -18,7 +18,7 @@ const WIDTHS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
 const LISTED = 12
 const KEYS: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
-/** Some seconds of the visitor's incarnation. */
+/** Chooses the zoom level that shows about five seconds of real time at this playback speed. */
 const zoomFor = (speed: number): number => {
   const index = WIDTHS.findIndex((width) => width >= speed * 5000)
   return index < 0 ? WIDTHS.length - 1 : index
@@ -43,7 +43,7 @@ interface SpaceTimeProps {
 /** The part of the run that the diagram shows. */
 interface Shown {
   readonly widthMs: number
-  /** How far the right edge is behind now. */
+  /** The distance from the right edge of the diagram to the present. */
   readonly back: number
 }
 
@@ -52,10 +52,13 @@ function spanAt(nowMs: number, { widthMs, back }: Shown): Span {
   return { fromMs: toMs - widthMs, toMs }
 }
 
-/** Draws who sent what when, and grows as the run does. Dragging or the arrow keys show what was before. */
+/**
+ * Draws the space-time diagram of the messages, which grows with the run. Dragging and the arrow keys scroll
+ * back in time.
+ */
 export function SpaceTime({ view, verdict }: SpaceTimeProps) {
   const { runner } = usePage()
-  /** Null: as fits the speed. */
+  /** Null means that the zoom follows the playback speed. */
   const [chosen, setZoom] = useState<number | null>(null)
   const zoom = chosen ?? zoomFor(runner.told === null ? runner.speed : 0.2)
   const [back, setBack] = useState(0)
@@ -111,7 +114,7 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
     (nowMs) => {
       const { board } = runner
       odd = !odd
-      // Every other frame while it runs: that is enough for a diagram.
+      // During playback, redraw only every second frame. That is enough for a diagram.
       if (canvas.current === null || board === null || (runner.playing && odd)) return
       paint ??= paintOf(canvas.current)
       const span = spanAt(nowMs, { widthMs, back })

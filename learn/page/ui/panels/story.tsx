@@ -4,7 +4,7 @@ import { usePage } from '../run/page.ts'
 
 const SHOWN = 200
 
-/** Lists what has happened so far, newest first. A click goes there. */
+/** Lists the notable events so far, newest first. Clicking an event jumps to its time. */
 export const Story = memo(({ marks }: { readonly marks: readonly MarkView[] }) => {
   const { runner } = usePage()
   if (marks.length === 0) return <p class="hint">No important event has happened yet.</p>

@@ -12,7 +12,7 @@ const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
   dark: ['system', '☾'],
 }
 
-/** The faults that can happen to everybody, or between any two. */
+/** The menu of faults that affect the whole cluster, or the link between any two processes. */
 function FaultsMenu({ names }: { readonly names: readonly string[] }) {
   const { runner } = usePage()
   const [from, setFrom] = useState(names[0] ?? '')
@@ -48,7 +48,7 @@ function FaultsMenu({ names }: { readonly names: readonly string[] }) {
 
 interface TopBarProps {
   readonly state: PageState
-  /** The names of all processes, joined by spaces; empty: no run. */
+  /** The names of all processes, separated by spaces. Empty if there is no run. */
   readonly names: string
   readonly mutant: MutantName | null
 }
@@ -145,7 +145,7 @@ function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; reado
   )
 }
 
-/** Whole screen, where the browser lets us; large type in any case. */
+/** Switches lecture mode on or off. It uses large text, and full screen if the browser allows it. */
 export function setLecture(page: ReturnType<typeof usePage>, lecture: boolean): void {
   page.set({ lecture, guideOpen: !lecture })
   if (lecture) void document.documentElement.requestFullscreen?.().catch(() => undefined)

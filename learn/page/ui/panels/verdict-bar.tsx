@@ -8,7 +8,7 @@ const HEADINGS = {
   unknown: ['?', 'Not decided'],
 } as const
 
-/** Shows the checker's verdict on what clients saw, and the promises that were broken. */
+/** Shows the checker's verdict on the clients' history, and the violated invariants. */
 export const VerdictBar = memo(
   ({ verdict, clients }: { readonly verdict: BoardVerdict; readonly clients: BoardView['clients'] }) => {
     const { runner } = usePage()

@@ -7,7 +7,7 @@ interface FieldProps {
   readonly charactersMax?: number
 }
 
-/** A short text to be typed. */
+/** An input field for a short text. */
 export function Field({ label, value, onChange, hint = '', wide = false, charactersMax = 40 }: FieldProps) {
   return (
     <label class={wide ? 'field wide' : 'field'}>

@@ -1,8 +1,8 @@
 import { Component, type ComponentChild, type FunctionComponent } from 'preact'
 
 /**
- * Draws again only where a property is another one: views share what did not change, so that is cheap and
- * exact.
+ * Redraws a component only if one of its props differs by `===`. This is cheap and exact, because views share
+ * their unchanged parts.
  */
 export function memo<Props extends object>(Inner: FunctionComponent<Props>) {
   return class Memo extends Component<Props> {

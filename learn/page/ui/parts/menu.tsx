@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 
 interface MenuProps {
   readonly label: ComponentChildren
-  /** The name for readers who do not see where the menu is. */
+  /** The name of the menu for screen readers. */
   readonly name: string
   readonly class?: string
   readonly children: ComponentChildren

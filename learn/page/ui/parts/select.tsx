@@ -1,14 +1,14 @@
 interface SelectProps<Value extends string> {
   readonly value: Value
-  /** The values, each with its text where that is another one. */
+  /** The options: each is a value, or a pair of a value and its display text. */
   readonly options: readonly (Value | readonly [Value, string])[]
   readonly onChange: (value: Value) => void
-  /** The name for screen readers, where no label stands beside it. */
+  /** The name for screen readers, if there is no visible label. */
   readonly name?: string
   readonly title?: string
 }
 
-/** One of several values. */
+/** A drop-down list for choosing one of several values. */
 export function Select<Value extends string>({ value, options, onChange, name, title }: SelectProps<Value>) {
   return (
     <select

@@ -2,8 +2,8 @@ import type { RefObject } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 /**
- * How wide an element is. Measured when it changes, not once a frame: asking would lay out the page each
- * time.
+ * Tracks the width of an element. It measures only on a resize, because measuring in every frame would force
+ * a layout each time.
  */
 export function useWidth<Kind extends HTMLElement>(): {
   readonly root: RefObject<Kind | null>

@@ -12,7 +12,7 @@ interface Moment {
 }
 
 interface LaneCardProps extends Moment {
-  /** The figures of all protocols in the race. */
+  /** The statistics of all protocols in the race. */
   readonly field: readonly Figures[]
   readonly isLookedAt: boolean
 }
@@ -27,10 +27,10 @@ const TWO_SITES: Columns = [
   ['medianAtB', 'at B'],
   ['p99', 'p99'],
 ]
-/** Times count as equal if they differ by less than this factor, or by less than so many ms. */
+/** Two latencies count as a tie if they differ by less than `TIE_FACTOR`, or by less than `TIE_MS`. */
 const [TIE_FACTOR, TIE_MS] = [1.15, 7]
 
-/** One protocol: its replicas and clients, every answer so far, and the figures. */
+/** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
 export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
   const { conditions } = lane
@@ -92,7 +92,7 @@ function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): st
   return conditions.replicas > 3 ? '' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
 }
 
-/** The box fills up with the replica's work of the last second. */
+/** Draws a replica as a box, which is filled in proportion to its load in the last second. */
 function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: View['busy'][number] }) {
   const { lane, replica, busy } = props
   const { conditions } = lane

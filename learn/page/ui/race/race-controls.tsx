@@ -72,7 +72,7 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
   </div>
 ))
 
-/** A fifth protocol takes the place of the last one. */
+/** Lets the visitor choose up to four protocols. Choosing a fifth replaces the last one. */
 function ProtocolChoice({ player, conditions: { protocols } }: ControlsProps) {
   const toggled = (name: ProtocolName) =>
     protocols.includes(name)

@@ -23,16 +23,20 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
 
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
-/** Real time for which the clusters run before the browser may draw again, while playing and otherwise. */
+/**
+ * The real time for which the simulation runs before it lets the browser draw: during playback, and
+ * otherwise.
+ */
 const SLICE_MS = { playing: 4, waiting: 15 }
-/** A frame that came late is not made up for. */
+/** The maximum real time that one frame counts for. Playback does not catch up after a late frame. */
 const FRAME_MAX_MS = 100
 /** Messages move in every frame. Numbers change less often, so that they can be read. */
 const NUMBERS_EVERY_MS = 160
 
 /**
- * Records a race ahead of the moment that is shown, and moves that moment. Playing and scrubbing only read
- * the record, so they cannot change the outcome. The page's state holds the stop and the visitor's changes.
+ * Simulates and records a race ahead of the displayed moment, and plays it back. Playing and seeking only
+ * read the record, so they cannot change the outcome. The page's state holds the current stop and the
+ * visitor's changes.
  */
 export class RacePlayer implements Clock {
   conditions: Conditions
@@ -59,7 +63,7 @@ export class RacePlayer implements Clock {
     this.conditions = scenario.conditions
   }
 
-  /** Begins to follow the page. @returns what ends all work of this player. */
+  /** Starts to follow the page's state. @returns a function that stops all work of this player. */
   open(): () => void {
     this.#follow()
     const stop = this.#page.onChange(() => this.#follow())
@@ -79,7 +83,10 @@ export class RacePlayer implements Clock {
     return this.#next.some(({ recordedMs }) => recordedMs < this.#wantedMs)
   }
 
-  /** Whether the visitor has to wait for the record. A still can stand in for it, but cannot be played. */
+  /**
+   * True if the visitor has to wait for the simulation. A still picture can be displayed meanwhile, but
+   * cannot be played.
+   */
   get isWaiting(): boolean {
     return this.isBehind && (this.playing || this.#still.length === 0)
   }
@@ -132,7 +139,7 @@ export class RacePlayer implements Clock {
     this.#tell()
   }
 
-  /** Runs the race anew under other conditions. Unless it is playing, its end is shown. */
+  /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
   change(change: Partial<Conditions>): void {
     this.#adopt(changesOf({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }))
     this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, lengthMsOf(this.conditions))

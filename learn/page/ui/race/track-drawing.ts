@@ -3,7 +3,7 @@ import { lengthMsOf, PROTOCOLS } from '../../race/conditions.ts'
 import type { Flight, Purpose, ShownLane } from '../../race/record.ts'
 import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
 
-/** A canvas. Sizes are in the pixels of the style sheet. */
+/** A canvas. Sizes are in CSS pixels. */
 export interface Sheet {
   readonly pen: CanvasRenderingContext2D
   readonly width: number
@@ -12,7 +12,7 @@ export interface Sheet {
   readonly colours: Readonly<Record<Purpose | 'line' | 'bad', string>>
 }
 
-/** Edges of the boxes, as shares of the picture's height. race.css places the boxes there. */
+/** The edges of the boxes, as fractions of the picture's height. race.css uses the same positions. */
 const [REPLICA_TOP, REPLICA_BOTTOM, CLIENT_TOP] = [0.17, 0.45, 0.84]
 /** The messages of clients end this far below a replica, so that they do not cover its role. */
 const ROLE_EM = 1.65
@@ -49,7 +49,7 @@ export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void
   }
 }
 
-/** Returns an arc between two replicas, or else a line. */
+/** Returns the path of a message: an arc between two replicas, and otherwise a line. */
 function wayOf(
   { width, height, em }: Sheet,
   { from, to }: Pick<Flight, 'from' | 'to'>,
@@ -78,8 +78,8 @@ function mark({ pen, colours }: Sheet, { x, y }: Point, purpose: Purpose, radius
 }
 
 /**
- * Draws a mark for each answer: the further right, the later it came, and the higher, the longer it took.
- * `drawnMs` is the time up to which the sheet has them already; null: the chart is drawn anew.
+ * Draws a mark for each answer, with its arrival time on the x axis and its latency on the y axis. Answers up
+ * to `drawnMs` are on the canvas already. If `drawnMs` is null, the whole chart is redrawn.
  */
 export function drawAnswers(
   sheet: Sheet,

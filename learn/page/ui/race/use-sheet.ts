@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { usePage } from '../run/page.ts'
 import type { Sheet } from './track-drawing.ts'
 
-/** Keeps a canvas sharp at any size. `sheet` is another object after each change of size or of colours. */
+/** Keeps a canvas sharp at any size. `sheet` is a new object after each change of size or colours. */
 export function useSheet() {
   const canvas = useRef<HTMLCanvasElement>(null)
   const [sheet, setSheet] = useState<Sheet | null>(null)

@@ -12,7 +12,7 @@ const FIRST_RUN = { options: {} }
 /** Browsers limit how often a page may change its address. */
 const WRITE_EVERY_MS = 350
 
-/** Opens what the address names, and from then on keeps the address and the page in step. */
+/** Opens what the URL names, and from then on keeps the URL and the page in sync. */
 export function followAddress(page: Page): Promise<void> {
   let opening = 0
   let isDue = false
@@ -38,7 +38,10 @@ export function followAddress(page: Page): Promise<void> {
   return open(location.href)
 }
 
-/** The part of a link after the `#`: a place of the guide, or else the run with the place beside it. */
+/**
+ * Returns the part of a link after the `#`: a position in the guide, or else the encoded run together with
+ * its position.
+ */
 export function exactAddress(page: Page): string {
   const { state, runner } = page
   const { recording } = runner
@@ -55,8 +58,8 @@ export function exactAddress(page: Page): string {
 }
 
 /**
- * Opens what the address says: a run, the trace of a graded file, a chapter with a scenario, the real
- * cluster. One that says nothing opens the cluster that the server of this page shows, or else a new run.
+ * Opens what the URL names: a run, the trace of a graded file, a chapter with a scenario, or the real
+ * cluster. An empty address opens the real cluster if the web server has one, and otherwise a new run.
  */
 async function openAddress(page: Page, said: string): Promise<void> {
   const isLive = 'live' in document.documentElement.dataset
@@ -73,7 +76,7 @@ async function openAddress(page: Page, said: string): Promise<void> {
     return openRun(page, run, chapter?.scenarios.find(({ id }) => id === wanted.get('scenario')) ?? null)
   }
   if (hash === '' || hash === 'board') {
-    // After a look at the real cluster, the run continues where it was.
+    // When the visitor returns from the real cluster, the simulated run continues where it was.
     if (!wasLive || page.runner.board === null) await openChapter(page, null)
     return
   }
@@ -85,13 +88,13 @@ async function openAddress(page: Page, said: string): Promise<void> {
   await refuse(page, position)
 }
 
-/** Says why an address cannot be opened, above a run that the visitor can use. */
+/** Displays why an address cannot be opened, above a run that the visitor can use. */
 async function refuse(page: Page, reason: string): Promise<void> {
   if (page.runner.board === null) await page.runner.load(FIRST_RUN)
   page.runner.fail(reason)
 }
 
-/** @param scenario - the one from which the run was shared. */
+/** @param scenario - the scenario from which the run was shared, if any. */
 async function openRun(page: Page, text: string, scenario: Scenario | null): Promise<void> {
   const recording = Board.fromLink(text)
   if ('error' in recording) return refuse(page, recording.error)

@@ -10,7 +10,7 @@ function faster(page: Page, by: number): void {
 }
 
 const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
-/** A clicker sends Page Up and Page Down. */
+/** Presentation remotes send Page Up and Page Down. */
 const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
 
 function pressOnBoard(page: Page, key: string): boolean {
@@ -24,7 +24,7 @@ function pressOnBoard(page: Page, key: string): boolean {
   return true
 }
 
-/** @returns whether the key meant something. */
+/** @returns whether the key was handled. */
 function press(page: Page, key: string): boolean {
   const { player, state } = page
   const by = MOVES[key]
@@ -42,8 +42,8 @@ function press(page: Page, key: string): boolean {
 }
 
 /**
- * Keys of the whole page, wherever the focus is, except in text fields and dialogs. So Space plays or
- * pauses, and Enter presses the button that has the focus. A slider keeps its arrow keys.
+ * Handles keyboard shortcuts for the whole page, except in text fields and dialogs. So Space always plays or
+ * pauses, and Enter presses the focused button. A slider keeps its arrow keys.
  */
 export function listenToKeys(page: Page): () => void {
   const onKey = (event: KeyboardEvent) => {

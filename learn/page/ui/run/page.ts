@@ -12,16 +12,19 @@ export type Shade = 'light' | 'dark'
 export interface PageState {
   readonly route: Route
   readonly theme: Theme
-  /** The theme as it comes out: light or dark. Drawings that read colours depend on it. */
+  /** The effective theme: light or dark. Canvas drawings depend on it, because they read the colours. */
   readonly shade: Shade
   readonly lecture: boolean
-  /** True: one scene without any bars, for slides and other sites (`?embed`). */
+  /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
   readonly embed: boolean
   readonly guideOpen: boolean
-  /** Null: the welcome. */
+  /** The id of the open chapter, or null on the welcome page. */
   readonly chapter: string | null
   readonly scenario: Scenario | null
-  /** The picture of a stage, counted from 0. The runner knows the stop of a board. */
+  /**
+   * The index of the displayed frame of a precomputed scenario. For a run on the board, the runner holds the
+   * stop.
+   */
   readonly picture: number
   /** The visitor's changes to a race (race/changes.ts). */
   readonly changes: string
@@ -68,7 +71,7 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
 export class Page {
   readonly runner = new Runner()
   state: PageState = FIRST
-  /** The actions of the player's keys. The `StopBar` that is shown sets them. */
+  /** The actions of the playback keys. The visible `StopBar` sets them. */
   player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
   readonly #listeners = new Set<() => void>()
 
@@ -90,22 +93,22 @@ export class Page {
 export const PageContext = createContext(new Page())
 export const usePage = (): Page => useContext(PageContext)
 
-/** Draws the page again when anything has changed. Only the root uses it. */
+/** Redraws the page when anything has changed. Only the root component uses it. */
 export function useEveryChange(page: Page): void {
   const [, again] = useState(0)
   useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
 }
 
-/** Says when to draw again what moves by itself, and what time it is. */
+/** The clock of the animations. It provides the time, and calls them when they must be redrawn. */
 export interface Clock {
-  /** @returns what ends it. */
+  /** @returns a function that unregisters the painter. */
   onPaint(painter: Painter): () => void
 }
 
-/** Null: the run's own. */
+/** The clock of the animations. Null selects the clock of the simulated run. */
 export const ClockContext = createContext<Clock | null>(null)
 
-/** Draws what moves by itself, outside the tree: as often as the clock says. */
+/** Registers an animation with the clock. It draws directly, without rendering the component tree. */
 export function usePainter(painter: Painter, depends: readonly unknown[]): void {
   const { runner } = usePage()
   const clock = useContext(ClockContext) ?? runner

@@ -7,23 +7,23 @@ import type { BoardHistory, BoardView } from '../../board/view.ts'
 
 /** Real time that a run may take in each frame, so that a frame is drawn in 16 ms. */
 const BUDGET_MS = 9
-/** Virtual time that runs at once: it decides how finely the budget is kept. */
+/** The virtual time that is simulated between two checks of the frame's time budget. */
 const CHUNK_MS = 25
-/** A frame that came late is not made up for. */
+/** The maximum real time that one frame counts for. Playback does not catch up after a late frame. */
 const FRAME_MAX_MS = 100
 /** At this speed, the eye can follow a message. */
 const TOLD_SPEED = 0.05
-/** The story that is shown, and one on each side of it. */
+/** The number of cached recordings: the displayed run, the previous one and the next one. */
 const RECORDED_MAX = 3
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
 interface RunSetup {
   readonly options: Partial<BoardOptions>
-  /** Played at once. */
+  /** Actions that are replayed immediately when the run is loaded. */
   readonly actions?: readonly TimedAction[]
   readonly untilMs?: number
-  /** Done when the run gets there, before the eyes of the visitor. */
+  /** Actions that are performed when playback reaches their time, so that the visitor sees them. */
   readonly script?: readonly TimedAction[]
 }
 
@@ -39,12 +39,12 @@ function isNews({ marks }: BoardHistory): boolean {
 export type Painter = (nowMs: number) => void
 
 /**
- * Moves a Board through time: by itself once a frame, or as the visitor says. What it is asked for is done
- * one after the other.
+ * Advances a Board through time, either automatically in each frame or on the visitor's commands. Commands
+ * are executed one at a time.
  */
 export class Runner {
   board: Board | null = null
-  /** The story that the board shows. Null: there is none, or the visitor has changed the run. */
+  /** The guided run on the board. Null if there is none, or if the visitor has changed the run. */
   told: ToldRun | null = null
   /** The reason why something could not be done, in words for the visitor. */
   error: string | null = null
@@ -55,7 +55,7 @@ export class Runner {
   #script: TimedAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #loads = 0
-  /** The stories that were shown or prepared last, oldest first. */
+  /** The guided runs that were most recently displayed or prepared, oldest first. */
   readonly #recorded = new Map<Plot, Promise<ToldRun>>()
   #advancing = false
   #breathedMs = 0
@@ -93,7 +93,9 @@ export class Runner {
     return this.#script.length
   }
 
-  /** The run so far, and the actions that its script has still to do. Their times are after `untilMs`. */
+  /**
+   * The run so far, and the remaining actions of its script. The times of these actions are after `untilMs`.
+   */
   get recording(): Recording | null {
     const recording = this.board?.recording ?? null
     if (recording === null) return null
@@ -121,7 +123,7 @@ export class Runner {
     })
   }
 
-  /** Records a story in the background, so that it is ready when the reader turns to it. */
+  /** Records a guided run in the background, so that it is ready when the reader opens it. */
   prepare(plot: Plot): void {
     // If the recording fails, `loadTold` reports the reason.
     this.#record(plot).catch(() => {})
@@ -135,14 +137,17 @@ export class Runner {
     return run
   }
 
-  /** A recording lets the page answer keys, unless the reader is waiting for it. */
+  /**
+   * Yields to the browser during a recording, so that the page stays responsive. It does not yield if the
+   * reader is waiting for the recording.
+   */
   readonly #breatheInBackground = async (): Promise<void> => {
     if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
     await breathe()
     this.#breathedMs = performance.now()
   }
 
-  /** Records a story, and shows one of its stops. */
+  /** Records a guided run, and displays one of its stops. */
   loadTold(plot: Plot, stop: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#recorded.has(plot)) await breathe()
@@ -188,7 +193,7 @@ export class Runner {
     this.#tell(true)
   }
 
-  /** One event that matters; in the past of a run that is not told, a bit further. */
+  /** Advances to the next significant event. In the recorded past of an unguided run, it advances by 5 ms. */
   step(): Promise<void> {
     this.playing = false
     return this.#onBoard(async (board) => {
@@ -202,7 +207,10 @@ export class Runner {
     })
   }
 
-  /** Runs to the next such thing, or far enough to say that there is none. @returns whether it came. */
+  /**
+   * Runs to the next event of the given kind, or gives up after a time limit. @returns whether the event
+   * came.
+   */
   jump(what: Interesting): Promise<boolean> {
     this.playing = false
     let found = false
@@ -228,13 +236,16 @@ export class Runner {
     return this.#onBoard(async (board) => this.#seek(board, atMs))
   }
 
-  /** Goes to a moment that is worth looking at, and stops there. */
+  /** Jumps to the given moment and pauses there. */
   goTo(atMs: number): Promise<void> {
     this.playing = false
     return this.seek(atMs)
   }
 
-  /** Forgets what came after the moment that is shown. A story keeps its later actions, but no stops. */
+  /**
+   * Performs an action, and discards the run after the displayed moment. A guided run keeps its later
+   * actions, but loses its stops.
+   */
   act(action: Action): Promise<void> {
     return this.#onBoard(async (board) => {
       if (!board.isLive) {
@@ -337,7 +348,9 @@ export class Runner {
     return done
   }
 
-  /** Paints always; what is drawn by the tree only where something in it has changed. */
+  /**
+   * Always calls the painters. Rerenders the components only if their state has changed, or `always` is set.
+   */
   #tell(always: boolean): void {
     const { view, error } = this
     const shown = `${error} ${this.playing} ${this.isLive} ${this.isAtStop}`

@@ -26,14 +26,16 @@ export class LabPlayer {
     return (this.state?.steps.length ?? 1) - 1
   }
 
-  /** The next move of the run. After its end, that is something that is still on its way. */
+  /**
+   * The next move of the run. After the last move, it is the delivery of something that is still in flight.
+   */
   get upcoming(): BoardMove | undefined {
     return (
       this.moves[this.at] ?? this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
     )
   }
 
-  /** Reads and grades the file, and makes the same moves with it. */
+  /** Reloads and grades the student's file, and repeats the same moves with it. */
   load(): void {
     this.isLoading = true
     this.grade = null
@@ -55,7 +57,7 @@ export class LabPlayer {
     this.#enqueue(async () => this.#show(movesOf(await ask('random')), 1))
   }
 
-  /** Makes a move by hand. It replaces the rest of the run. */
+  /** Executes a move that the student chose. It replaces the rest of the run. */
   make(move: BoardMove): void {
     this.#enqueue(() => this.#show([...this.moves.slice(0, this.at), move]))
   }
@@ -68,7 +70,7 @@ export class LabPlayer {
     this.#enqueue(() => this.#show(this.moves, Math.max(0, this.at - 1)))
   }
 
-  /** Makes the next move. With `plays`, it goes on until the run ends or violates a property. */
+  /** Executes the next move. With `plays`, it continues until the run ends or violates a property. */
   next(plays = false): void {
     this.#enqueue(async () => {
       const { upcoming, moves, at } = this
@@ -84,7 +86,9 @@ export class LabPlayer {
     this.#enqueue(async () => {})
   }
 
-  /** Acts after all earlier actions, so that no quick click is lost. Every action stops the playing. */
+  /**
+   * Runs an action after all earlier ones, so that no quick click is lost. Every action stops the playback.
+   */
   #enqueue(action: () => Promise<void>): void {
     clearTimeout(this.#timer)
     this.#queue = this.#queue.then(async () => {

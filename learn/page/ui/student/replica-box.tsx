@@ -1,4 +1,6 @@
-/** One of the student's replicas: what it holds, what can be done to it, and what is on its way to it. */
+/**
+ * Displays one of the student's replicas: its state, the possible actions, and the messages in flight to it.
+ */
 import type { BoardMove } from '../../../grade/run-record.ts'
 import type { ChainState } from '../../../grade/student-board.ts'
 import type { WorldNode } from '../../../grade/world.ts'
