@@ -1,4 +1,4 @@
-/** Converts the arguments of callers for the protocol, and refuses what no server would accept. */
+/** Converts a caller's arguments to the protocol's types, and rejects those that no server would accept. */
 
 import type { Condition, Consistency, Expiry, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
@@ -18,11 +18,11 @@ export type ConsistencyOption =
   | { readonly maxAgeMs: number }
   | { readonly maxVersions: number }
 
-/** When a key is deleted by itself. At most one of these; none: never. */
+/** When a key expires. Give at most one of these options. Without any, the key never expires. */
 export interface ExpiryOptions {
-  /** Milliseconds from the moment at which the head carries the write out, by the head's clock. */
+  /** Time to live in milliseconds. It starts when the head executes the write, by the head's clock. */
   readonly expiresInMs?: number
-  /** A moment; numbers are milliseconds since 1970. */
+  /** The time of expiry. A number means milliseconds since 1970. */
   readonly expiresAt?: Date | number
   /** Keeps the expiry that the key has. */
   readonly keepExpiry?: boolean
@@ -31,16 +31,16 @@ export interface ExpiryOptions {
 /** When a key expires: after some milliseconds, or at a moment. */
 export type Moment = { readonly inMs: number } | { readonly at: Date | number }
 
-/** When a write applies. At most one of these; none: always. */
+/** The condition of a write. Give at most one of these options. Without any, the write is unconditional. */
 export interface ConditionOptions {
   readonly ifAbsent?: boolean
   readonly ifPresent?: boolean
-  /** The version that a read returned. */
+  /** Write only if the key still has this version, which a read returned. */
   readonly ifVersion?: number
 }
 
 export const PAGE_SIZE_MAX = 10_000
-/** A retry must not outlive the memory that chains have of idle sessions. */
+/** Longest timeout. A write must not be retried for longer than a chain remembers an idle session. */
 const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
@@ -80,7 +80,7 @@ export function toValue(value: Bytes): Uint8Array {
   throw new StoreError('TOO_LARGE', `the value has ${bytes.length} bytes; the limit is ${VALUE_BYTES_MAX}`)
 }
 
-/** The parts of a command of Redis, one after the other. */
+/** Packs the arguments of a Redis command into one buffer. */
 export function toArguments(parts: readonly Bytes[]): Arguments {
   const values = parts.map(toValue)
   const [starts, ends]: [number[], number[]] = [[], []]
@@ -134,12 +134,12 @@ export function toExpiry(options: ExpiryOptions): Expiry {
     throw badArgument('use only one of expiresInMs, expiresAt and keepExpiry')
   }
   if (expiresInMs !== undefined) return { type: 'span', ms: asMillis(positive('expiresInMs', expiresInMs)) }
-  // A moment beyond all bounds is as good as the last one.
+  // Clamp a time that is too far in the future to the largest supported time.
   const at = Math.min(Math.ceil(Number(expiresAt)), MILLIS_MAX)
   return { type: 'set', atWallMs: asMillis(positive('expiresAt', at)) }
 }
 
-/** @param when - null: never. */
+/** @param when - when the key expires, or null for never. */
 export function toExpireCommand(key: Key, when: Moment | null): WriteCommand {
   const expiry = toMoment(when)
   if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
@@ -172,7 +172,7 @@ export function toCondition(options: ConditionOptions): Condition | null {
   return { type: ifAbsent ? 'absent' : 'present' }
 }
 
-/** Makes the condition of a compare-and-set: a version, a value, or null for an absent key. */
+/** Builds the condition of a compare-and-set from a version, a value, or null for an absent key. */
 export function toExpected(expected: number | Bytes | null): Condition {
   if (expected === null) return { type: 'absent' }
   if (typeof expected === 'number') return { type: 'version', version: toVersion(expected) }
@@ -184,13 +184,13 @@ function toVersion(version: number) {
   throw badArgument(`version ${version}: use the version that a read returned`)
 }
 
-/** The first seq to watch of each chain; null: from now on. */
+/** Returns the first seq to watch in this chain, or null to watch from now on. */
 export function toFromSeq(
   fromSeq: number | Readonly<Record<string, number>> | undefined,
   chain: string,
 ): number | null {
   const from = typeof fromSeq === 'number' ? fromSeq : fromSeq?.[chain]
-  // The chain was added after those positions were kept, so all of its changes are new.
+  // A chain without a saved position was added later, so all of its changes are new.
   if (from === undefined) return typeof fromSeq === 'object' ? 1 : null
   if (Number.isSafeInteger(from) && from >= 1) return from
   throw badArgument(`fromSeq ${from}: use a whole number from 1 on, or the positions of an earlier watch`)

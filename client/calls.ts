@@ -38,7 +38,9 @@ interface KeyAt {
   readonly index: number
 }
 
-/** Turns what an application calls into operations of the client's core, with the defaults of this client. */
+/**
+ * Converts the application's calls into operations of the client's core, and fills in this client's defaults.
+ */
 export class Calls {
   readonly #engine: Engine
   readonly #timeoutMs: number
@@ -103,7 +105,7 @@ export class Calls {
     })
   }
 
-  /** Asks one chain, whichever keys it has. */
+  /** Sends a read to a given chain, rather than to the chain of a key. */
   ask(chain: ChainId, command: ChangesCommand, options: GetOptions): Promise<ChangesResult>
   ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
   ask(chain: ChainId, command: ReadCommand | ChangesCommand, options: GetOptions): Promise<OperationResult> {
@@ -175,11 +177,11 @@ export class Calls {
   }
 
   /**
-   * Runs commands of Redis in one piece: at the head if they write, otherwise at any replica.
+   * Runs Redis commands atomically: at the head if they write, otherwise at any replica.
    *
-   * @param keys - all that they declare. They must belong to one chain.
-   * @param options.refusal - the code of the error if the server refuses them all, and does nothing.
-   * @returns a reply for each.
+   * @param keys - all keys that the commands declare. They must belong to one chain.
+   * @param options.refusal - the error code to use if the server refuses the whole batch.
+   * @returns one reply per command.
    */
   async runRequests(
     keys: readonly Key[],

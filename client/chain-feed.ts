@@ -1,6 +1,7 @@
 /**
- * The changes of one chain. The next page is asked for when the one before has been taken. So a slow reader
- * costs the servers nothing, and itself one page. If a replica dies, one request is lost and sent elsewhere.
+ * Reads the changes of one chain, page by page. The next page is requested only when the previous one has
+ * been consumed. So a slow reader costs the servers nothing, and buffers only one page. If a replica dies,
+ * the one pending request is sent to another replica.
  */
 import { type CollectionType, partIn, rootOf } from '../protocol/collections.ts'
 import type { ChangeRecord, ChangesCommand, ChangesResult, FeedMove } from '../protocol/commands.ts'
@@ -10,7 +11,10 @@ import type { Member } from './key-commands.ts'
 import { endOfPage, type ReadPage, type ScanMap } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
-/** A change whose key has been read. `field`: null, or the name of a field of a hash. */
+/**
+ * A change whose stored key has been decoded. `field` is the changed member of a collection, or null if the
+ * key itself changed.
+ */
 export type ReadChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
 function readChange(record: ChangeRecord): ReadChange {
@@ -29,49 +33,52 @@ const typeOf = (value: Uint8Array | null): ValueType | null =>
 export interface FeedItem {
   readonly chain: ChainId
   readonly change: ReadChange
-  /** Whether it belongs to the snapshot with which the feed began. */
+  /** Whether the item belongs to the feed's initial snapshot. */
   readonly snapshot: boolean
 }
 
-/** The ways in which a feed reaches the chains: through a native client, or through a Redis listener. */
+/**
+ * The functions with which a feed reads from the chains. The native client and the Redis listener each
+ * provide them.
+ */
 export interface FeedPorts {
   readonly prefix: Key
-  /** Longest wait for a page of a chain without changes. */
+  /** How long a server may hold a request while its chain has no changes. */
   readonly waitMs: Millis
   askChanges(chain: ChainId, command: ChangesCommand): Promise<ChangesResult>
   readonly readPage: ReadPage
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
-  /** The present map of the chains. */
+  /** The current map of the chains. */
   readonly map: ScanMap
-  /** Waits before a chain that could not be asked is asked again. */
+  /** Waits before a failed request to a chain is retried. */
   pause(): Promise<void>
 }
 
 export interface ChainFeedPorts extends FeedPorts {
-  /** The next changes of some slots are in the feed of another chain. */
+  /** Called when slots have moved, so that their next changes are in the feed of chain `to`. */
   onSlotsLeft(from: ChainId, to: ChainId): void
-  /** Whether all changes of a chain up to this seq have been shown. */
+  /** Whether all changes of a chain up to this seq have been delivered. */
   hasShown(chain: ChainId, upTo: number): boolean
 }
 
 export interface FeedStart {
   readonly chain: ChainId
-  /** The first seq to show; null: what comes from now on. */
+  /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
   readonly snapshot: boolean
 }
 
 const BEGIN_AGAIN = 'start again with what there is now (watch with snapshot: true), and forget what you had'
 const PAGE_CHANGES = 1_000
-/** Members of a collection that are shown at a time. */
+/** Number of members of a collection that are buffered at a time. */
 const PAGE_MEMBERS = 256
 
 /**
- * Some keys, and the commit point at which a snapshot has shown them. Their changes up to that point are
- * known.
+ * A range of keys that one page of the snapshot covered, and that page's commit point. The feed skips changes
+ * of these keys up to that point.
  */
 interface Covered {
-  /** The last key of the part; null: all that is left. */
+  /** The last key of the range, or null if the range includes all remaining keys. */
   readonly last: Key | null
   readonly at: number
 }
@@ -89,16 +96,18 @@ export class ChainFeed {
   #lastPageAt = -1
   /** Whether more pages of the snapshot have to be read. */
   #hasPages: boolean
-  /** Collections of the last page whose members have to be shown. */
+  /** Collections in the last page whose members have not been delivered yet. */
   #collections: ReadCollection[] = []
-  /** The members of the first of them. */
+  /** Iterator over the members of the first of `#collections`. */
   #members: AsyncIterator<Member, void> | null = null
   asking = false
   /** Whether the chain has been removed, and all of its changes have been read. */
   hasEnded = false
-  /** The changes that other chains have to show before this one may go on. */
+  /** After a slot move: the other chain whose changes must be delivered before this feed may continue. */
   #waitsFor: FeedMove | null = null
-  /** A watch from here misses no unhandled change of this chain; null: there is no such position yet. */
+  /**
+   * The seq at which a new watch can resume without missing an unhandled change, or null if not known yet.
+   */
   position: number | null
 
   constructor({ chain, fromSeq, snapshot }: FeedStart, ports: ChainFeedPorts) {
@@ -126,10 +135,11 @@ export class ChainFeed {
     return this.#taken >= this.#items.length
   }
 
-  /** Notes that the changes that were taken have been handled. */
+  /** Records that the caller has handled all changes that it has taken. */
   markHandled(): void {
     if (this.isEmpty && this.#after !== null && !this.#inSnapshot)
-      // A later watch must meet the entry again at which this one waits for another chain.
+      // If this feed waits for another chain, a resumed watch must read that entry again, so that it also
+      // waits.
       this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
   }
 
@@ -142,9 +152,10 @@ export class ChainFeed {
   }
 
   /**
-   * Whether all changes were taken up to the seq at which the chain has given slots away.
+   * Whether all changes up to `upTo`, the seq at which slots left this chain, have been taken.
    *
-   * @throws {StoreError} a page of the snapshot was read later, so it lacked the keys of those slots.
+   * @throws {StoreError} if a page of the snapshot was read after the move, and so lacked the keys of those
+   * slots.
    */
   hasShown(upTo: number): boolean {
     if (this.#lastPageAt >= upTo)
@@ -208,8 +219,8 @@ export class ChainFeed {
   }
 
   /**
-   * Shows the snapshot. Each page has its own commit point. The feed then begins with the earliest of them,
-   * and leaves out what the pages have shown.
+   * Reads the next page of the snapshot. Each page has its own commit point. The changes are then read from
+   * the earliest commit point, and those that a page already includes are skipped.
    */
   async #nextOfSnapshot(): Promise<void> {
     const page = await this.#ports.readPage(this.chain, this.#cursor)
@@ -242,8 +253,9 @@ export class ChainFeed {
   }
 
   /**
-   * Shows some members of the first collection that is left. They are read later than the page, so they may
-   * be newer than its commit point. The changes since then follow, and end with the same members.
+   * Reads the next members of the first pending collection. They are read after the page, so they may be
+   * newer than its commit point. That is harmless: the feed then delivers all changes since that point, which
+   * lead to the same state.
    */
   async #nextMembers(): Promise<void> {
     const [collection] = this.#collections
@@ -260,7 +272,7 @@ export class ChainFeed {
       }
     } catch (error) {
       this.#members = null
-      // The key holds another type now. The changes tell it.
+      // The key holds another type by now. The feed will deliver that change later.
       if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
     }
     if (items.length < PAGE_MEMBERS) {

@@ -1,6 +1,6 @@
 /**
- * The changes of several chains as one feed, in which those of a key stay in their order when its slot moves.
- * A native client's `watch` and the Redis listener both read the changes through it.
+ * Merges the changes of several chains into one feed. The changes of a key stay in order even when its slot
+ * moves. The native client's `watch` and the Redis listener both use it.
  */
 import { ERRORS, StoreError } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
@@ -14,8 +14,8 @@ import {
 
 export interface ChangeFeedPorts extends FeedPorts {
   /**
-   * Called when slots leave for a chain that is neither followed nor in the map. Default: that chain is
-   * followed from its first entry.
+   * Called when slots move to a chain that is neither followed nor in the map. Default: follow that chain
+   * from its first entry.
    */
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
@@ -83,7 +83,9 @@ export class ChangeFeed {
     return Object.fromEntries(known)
   }
 
-  /** Waits for the next change. Those before it count as handled. Null: the feed was closed. */
+  /**
+   * Waits for the next change, and marks the earlier ones as handled. Returns null if the feed was closed.
+   */
   async next(): Promise<FeedItem | null> {
     if (!this.#closed) this.markHandled()
     while (!this.#closed) {
@@ -93,7 +95,8 @@ export class ChangeFeed {
         this.close()
         throw this.#error
       }
-      // A new chain is followed at once. After it has copied many keys, its first entries are gone.
+      // Follow a new chain at once. If we waited until it has copied many keys, its first entries would no
+      // longer be kept.
       if (this.#feeds.every((feed) => feed.isFollowing))
         for (const chain of this.#ports.map.chains) this.addNew(chain)
       for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)
@@ -102,7 +105,10 @@ export class ChangeFeed {
     return null
   }
 
-  /** Takes a change that has been read already. Chains alternate, so that a busy one silences no other. */
+  /**
+   * Takes a change that is already buffered. Chains are served round-robin, so that a busy chain cannot
+   * starve the others.
+   */
   take(): FeedItem | null {
     for (let i = 0; i < this.#feeds.length; i++) {
       const item = this.#feeds[this.#nextFeed++ % this.#feeds.length]?.take() ?? null
@@ -132,7 +138,7 @@ export class ChangeFeed {
     })
   }
 
-  /** A chain that nobody serves for a while is waited for: a feed has no deadline. */
+  /** Reads a feed's next page. While its chain is unavailable, this retries without a deadline. */
   async #fill(feed: ChainFeed): Promise<void> {
     while (!this.#closed && this.#feeds.includes(feed)) {
       try {
@@ -143,7 +149,7 @@ export class ChangeFeed {
           return
         }
         await this.#ports.pause()
-        // Slots have moved while the feed began, perhaps to a chain that it does not know.
+        // Slots moved while the feed was starting, perhaps to a chain that it does not follow yet.
         if (error.code === 'WRONG_CHAIN' && !feed.isFollowing)
           for (const chain of this.#ports.map.chains)
             this.add({ chain, fromSeq: null, snapshot: this.#snapshot })

@@ -46,19 +46,19 @@ import { Watch } from './watch.ts'
 
 const NO_OPTIONS = {}
 const PAGE_SIZE = 256
-/** Pause before a chain that could not be asked is asked again. */
+/** Pause before a watch retries a failed request to a chain. */
 const WATCH_PAUSE_MS = 100
 
 /**
- * A connection to a store. Operations may be issued without waiting for earlier ones; those of one iteration
- * of the event loop share a message.
+ * A connection to a store. Operations may be issued without waiting for earlier ones; those issued in one
+ * iteration of the event loop are batched.
  *
  * Keys have 1 to 4096 bytes, values up to 8 MiB. A string stands for its UTF-8 bytes. Do not change a value
  * that you have passed in until its operation has ended.
  *
- * Every operation may fail with a `StoreError`. Match on its `code`. Its `outcome` tells whether a write can
- * have happened (`indefinite`) or not (`definite`). By default a write is tried until its time is over, and
- * still happens at most once.
+ * Every operation may fail with a `StoreError`. Match on its `code`. Its `outcome` tells whether a write may
+ * have happened (`indefinite`) or certainly did not (`definite`). By default a write is retried until its
+ * timeout, and still happens at most once.
  * - `BAD_ARGUMENT`, `TOO_LARGE`: refused before anything was sent; the message names the limit. An option
  *   that a call does not know is refused, too.
  * - `OVERLOADED`: too many operations of this client wait for an answer (10,000, or 48 MiB), or the server
@@ -77,17 +77,18 @@ export class Client {
   }
 
   /**
-   * The id of the only cluster that this client reads and writes: the one of the first server that answered.
-   * If servers of another cluster take over the addresses, they refuse this client (`OTHER_CLUSTER`). Keep
-   * the id beside the positions of a watch, and give both to the next client.
+   * The id of this client's cluster, which it learns from the first server that answers. If servers of
+   * another cluster take over the addresses, they refuse this client (`OTHER_CLUSTER`). To resume a watch in
+   * a new client, save this id together with the watch's positions.
    */
   get clusterId(): string {
     return this.#engine.clusterId ?? ''
   }
 
   /**
-   * Names the chain that has a key, as far as this client knows; null: none has. Keys of one chain may share
-   * a transaction. The answer changes when slots move, and only a common `{tag}` keeps keys together.
+   * Returns the chain that stores a key according to this client's map, or null if there is none. Keys of one
+   * chain may be used in one transaction. The answer changes when slots move; only a common `{tag}` keeps
+   * keys together.
    */
   chainOf(key: Bytes): string | null {
     return this.#engine.chainOf(toKey(key))
@@ -99,9 +100,10 @@ export class Client {
    * With `consistency: 'strong'`, the default, the read is linearizable: it sees every write acknowledged
    * before the call began. `'eventual'` returns the newest version that the replica knows, committed or not.
    * `{ maxAgeMs }` and `{ maxVersions }` bound how far it may be from the committed one. With any
-   * consistency, a client sees its own writes, and never goes back in time in one chain.
+   * consistency, a client sees its own writes, and never sees an older state of a chain than it has seen
+   * before.
    *
-   * @param options.timeoutMs - gives up after this long. Default: what `connect` was told.
+   * @param options.timeoutMs - gives up after this long. Default: the option of `connect`.
    * @returns the value, or null if the key is absent, deleted or expired.
    * @throws {StoreError} `TIMEOUT`: no replica answered. It is safe to repeat, because a read has no effect.
    * `WRONG_TYPE`: the key holds a hash; see `client.hash`.
@@ -119,10 +121,10 @@ export class Client {
   }
 
   /**
-   * Reads several keys. They may have 4 MiB together, and each counts as at least 128 bytes.
+   * Reads several keys. The keys may total 4 MiB, and each key counts as at least 128 bytes.
    *
-   * Keys of one chain are read as one snapshot. Keys of different chains are not: a write may already show in
-   * one and not yet in the other. Keys that share a `{tag}` share a chain.
+   * Keys of one chain are read as one snapshot. Keys of different chains are not: a write may already be
+   * visible in one chain and not yet in another. Keys that share a `{tag}` share a chain.
    *
    * @returns values in the order of `keys`, null for an absent key.
    * @throws {StoreError} one of the chains could not be read.
@@ -144,10 +146,10 @@ export class Client {
    * from then on sees it.
    *
    * @param options.ifAbsent - only if there is no value. `ifPresent`: only if there is one. `ifVersion`: only
-   * over this version.
+   * if the key has this version.
    * @param options.expiresInMs - deletes the key after this long. `expiresAt`: at this moment. `keepExpiry`:
-   * when it would have expired before. Default: never.
-   * @returns the new version or, if the condition did not hold, the value that it met.
+   * keeps the key's current expiry. Default: never.
+   * @returns the new version or, if the condition did not hold, the current value.
    *
    * @example
    * const outcome = await client.put('lock', 'me', { ifAbsent: true, expiresInMs: 30_000 })
@@ -165,7 +167,7 @@ export class Client {
   }
 
   /**
-   * Deletes a key, if it has a certain version. It is no error if the key is absent.
+   * Deletes a key. With `ifVersion`, deletes it only if it has that version. An absent key is not an error.
    *
    * @example
    * await client.delete('user:42')
@@ -180,9 +182,9 @@ export class Client {
   }
 
   /**
-   * Replaces an expected value by the next one, or does nothing.
+   * Stores `next` if the key's current state matches `expected`. Otherwise does nothing.
    *
-   * @param expected - a number: this version. A string or bytes: this value. Null: no value.
+   * @param expected - a version (number), a value (string or bytes), or null for an absent key.
    * @param next - the new value; null deletes.
    *
    * @example
@@ -239,11 +241,11 @@ export class Client {
   /**
    * Adds to a whole number that is stored as decimal text. An absent key counts as 0. Keeps the expiry.
    *
-   * It adds once, even if it has to be retried.
+   * The increment is applied once, even if it has to be retried.
    *
    * @returns the sum.
-   * @throws {StoreError} `NOT_A_NUMBER`: the value is no number, or the sum would leave ±(2^53 - 1); nothing
-   * changed.
+   * @throws {StoreError} `NOT_A_NUMBER`: the value is not a number, or the sum would leave ±(2^53 - 1);
+   * nothing changed.
    *
    * @example
    * const visits = await client.increment('visits')
@@ -293,7 +295,7 @@ export class Client {
   }
 
   /**
-   * Sets when a key expires; null: never.
+   * Sets when a key expires. Null removes the expiry.
    *
    * @returns false if the key is absent.
    *
@@ -314,10 +316,10 @@ export class Client {
    * Compares, reads and writes several keys of one chain in one step (a Sinfonia mini-transaction; CRAQ
    * §4.1).
    *
-   * The reads come before the writes, and are made even if a compare does not hold. The writes are made only
-   * if all compares hold. All keys must be of one chain: give them a common `{tag}`.
+   * The reads come before the writes, and happen even if a compare does not hold. The writes are applied only
+   * if all compares hold. All keys must belong to one chain: give them a common `{tag}`.
    *
-   * @throws {StoreError} `CROSS_CHAIN`: the keys are of several chains; nothing was sent.
+   * @throws {StoreError} `CROSS_CHAIN`: the keys belong to several chains; nothing was sent.
    *
    * @example
    * const { applied } = await client.transaction({
@@ -337,7 +339,7 @@ export class Client {
   }
 
   /**
-   * Returns the hash under a key: fields with values, each stored by itself. It sends nothing yet.
+   * Returns a handle for the hash stored under a key. This call sends no request.
    *
    * @example
    * const user = client.hash('user:42')
@@ -349,8 +351,8 @@ export class Client {
   }
 
   /**
-   * Yields the members of a collection of any type, as `scan` tells it. `client.hash(key).scan()` is the same
-   * for a hash.
+   * Yields the members of a collection of any type. `scan` reports the type of each key.
+   * `client.hash(key).scan()` is the same for a hash.
    *
    * @throws {StoreError} `WRONG_TYPE`: the key holds another type.
    *
@@ -365,7 +367,10 @@ export class Client {
     return scanMembers(this.#commandsOn(key), type, options)
   }
 
-  /** Lets the command line send commands of Redis on one key. Applications get this class only as a type. */
+  /**
+   * Lets the command line send Redis commands for one key. Applications cannot call it: they import this
+   * class only as a type.
+   */
   static commandsOn(client: Client, key: Bytes): KeyCommands {
     return client.#commandsOn(key)
   }
@@ -378,8 +383,8 @@ export class Client {
   }
 
   /**
-   * Runs a script in Lua, as `EVAL` of Redis 7 does, in one step at the head of the chain. Nobody sees a part
-   * of its changes, and it runs once, even if it has to be retried. It cannot `PUBLISH`.
+   * Runs a Lua script, like `EVAL` in Redis 7, atomically at the head of the chain. No reader sees only a
+   * part of its changes, and it runs once, even if it has to be retried. It cannot `PUBLISH`.
    *
    * @param options.keys - `KEYS` in Lua, all of one chain. The script may also use other keys of their slots,
    * or without `keys` any key in a cluster of one chain. `args`: other arguments; `ARGV` in Lua.
@@ -405,10 +410,10 @@ export class Client {
 
   /**
    * Yields the keys of all chains that begin with a prefix, in byte order. It reads page by page, as items
-   * are taken.
+   * are consumed.
    *
-   * Each page of a chain is a snapshot, but the whole is not: a key that is written meanwhile may show its
-   * old or its new value.
+   * Each page of a chain is a snapshot, but the whole scan is not: a key that is written meanwhile may be
+   * returned with its old or its new value.
    *
    * @example
    * for await (const { key, value } of client.scan({ prefix: 'user:' })) console.log(key, value.length)
@@ -430,17 +435,17 @@ export class Client {
   }
 
   /**
-   * Shows every change of the keys that begin with a prefix when it has committed: puts, deletes and
-   * expiries. Changes of one chain come in their order. Of a hash, each changed field is a change of its own.
+   * Yields every committed change of the keys that begin with a prefix: puts, deletes and expiries. Changes
+   * of one chain come in order. Each changed field of a hash is a separate change.
    *
-   * Each change is shown at least once, even if the replica dies, and the watch goes on after a
-   * reconfiguration. To go on in another process, keep `watch.positions` and pass them as `fromSeq`, to a
+   * Each change is delivered at least once, even if the replica dies, and the watch continues after a
+   * reconfiguration. To resume in another process, keep `watch.positions` and pass them as `fromSeq`, to a
    * client with this one's `clusterId`. `chain` and `seq` tell which changes you have seen. Chains keep 64
-   * MiB of changes; a watcher that is slower than that ends with `POSITION_LOST`.
+   * MiB of changes; a watcher that falls further behind ends with `POSITION_LOST`.
    *
    * @throws {StoreError} while it is iterated. `POSITION_LOST`: no replica keeps the changes since that
-   * position; forget what you know and begin again with `snapshot: true`. `CLOSED`: `close` was called.
-   * Servers that cannot be reached are waited for.
+   * position; forget what you know and begin again with `snapshot: true`. `CLOSED`: `close` was called. While
+   * servers cannot be reached, the watch waits.
    *
    * @example
    * const changes = client.watch('user:', { snapshot: true })

@@ -19,29 +19,29 @@ import { checkFields } from './option-fields.ts'
 
 export interface ConnectOptions {
   /**
-   * Any of the data servers: `host:port` over tcp, ids over nats. One that answers is enough to find the
-   * others.
+   * Some of the data servers: `host:port` for tcp, server ids for nats. The client finds the other servers
+   * through the first one that answers.
    */
   readonly servers: readonly string[]
-  /** Default: `tcp`. Otherwise `nats://host:port`. */
+  /** `tcp` (the default) or `nats://host:port`. */
   readonly transport?: string
-  /** The name under which the servers were started. Default: `catenary`. */
+  /** The cluster name that the servers were started with. Default: `catenary`. */
   readonly cluster?: string
   /**
-   * The id of the only cluster that this client may use. Pass the `clusterId` of an earlier client to go on
-   * with its positions or versions. Default: the first cluster that answers.
+   * The id of the only cluster that this client may use. Pass the `clusterId` of an earlier client to keep
+   * using its watch positions or versions. Default: the first cluster that answers.
    */
   readonly clusterId?: string
   /**
-   * The user of this client, if the servers need a login (`catenary user add`). The servers then have to
-   * prove that they know this user. Over nats the broker's accounts decide instead.
+   * The user name, if the servers require a login (`catenary user add`). The servers must then also prove
+   * that they know this user. Over nats, the broker's accounts are used instead.
    */
   readonly user?: string
   /** Password of `user`. It is never sent. */
   readonly password?: string
   /**
-   * Certificates in PEM for TLS: those that sign the servers' certificates, and our own if the servers ask
-   * for one. The certificate of a server must contain the name or address that we connect to, or
+   * Certificates in PEM for TLS: the CA that signs the servers' certificates, and a client certificate if the
+   * servers ask for one. A server's certificate must contain the name or address that we connect to, or
    * `servername`. Default: no TLS.
    */
   readonly tls?: TlsSource
@@ -49,24 +49,27 @@ export interface ConnectOptions {
   readonly readPolicy?: ReadPolicy
   /** This machine's failure domain, for `readPolicy: 'nearest'`. */
   readonly zone?: string
-  /** How long an operation may take, retries included, where it does not say. Default: 10,000. */
+  /** Default timeout of an operation, retries included. Default: 10,000. */
   readonly timeoutMs?: number
   /** How long `connect` looks for a server. Default: 5000. */
   readonly connectTimeoutMs?: number
   /**
-   * Whether to repeat a write that got no answer, with an identity that makes it happen once. Default: true.
-   * Otherwise such a write fails as indefinite, and the chain stores no session for this client.
+   * Whether to retry a write that got no answer. The write then carries an identity, so that it is applied
+   * only once. Default: true. If false, such a write fails as indefinite, and the chain stores no session for
+   * this client.
    */
   readonly exactlyOnce?: boolean
   /**
-   * Keeps what strong reads of single keys return, and answers the next ones from memory, in a microsecond.
-   * They stay linearizable: before a write of such a key is acknowledged, this client gives the key up.
+   * Caches the results of strong single-key reads, so that further reads are answered from memory in a
+   * microsecond. Reads stay linearizable: this client drops a cached key before any write of that key is
+   * acknowledged.
    *
-   * This has a price for writers. A write of a key that clients keep waits until each of them has answered,
-   * usually for one round trip. If a client has died or is cut off, that write and all later ones of its
-   * chain wait for up to a second. So use it for keys that are read far more often than they are written.
+   * Caching slows writers down. A write of a cached key waits until every client that caches it has answered,
+   * usually for one round trip. If such a client has died or is partitioned, that write and all later writes
+   * of its chain wait for up to a second. So use the cache for keys that are read far more often than they
+   * are written.
    *
-   * `true`: at most 10,000 keys and 64 MiB. `keysMax`, `bytesMax`: other limits. Default: false.
+   * `true` caches at most 10,000 keys and 64 MiB. `keysMax` and `bytesMax` set other limits. Default: false.
    */
   readonly cache?: boolean | Partial<CacheLimits>
   readonly limits?: Partial<ClientLimits>
@@ -123,7 +126,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
 
 type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
 
-/** Opens the transport that the options name, under a name that no other client has. */
+/** Returns a function that opens the configured transport, under a random and unique client name. */
 function dialler(options: ConnectOptions): OpenTransport {
   const { transport = 'tcp', cluster = CLUSTER, tls } = options
   const self = `client-${randomBytes(8).toString('hex')}`
@@ -131,18 +134,21 @@ function dialler(options: ConnectOptions): OpenTransport {
   if (tls !== undefined && transport !== 'tcp')
     throw badArgument('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
   const security = { ...proof, ...(tls !== undefined && { tls }) }
-  // An idle client keeps a link for its map. That must not keep a program from exiting.
+  // An idle client keeps a link open for map updates. That link must not keep the process from exiting.
   return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
 }
 
-/** Connects over a transport of the caller's making. */
+/** Connects over a transport that the caller provides. */
 export async function connectOver(options: ConnectOptions, open: OpenTransport): Promise<Client> {
   const timeoutMs = toTimeout(options.timeoutMs ?? TIMEOUT_MS)
   const readPolicy = toPolicy(options.readPolicy ?? 'spread')
   return new Client({ engine: await startEngine(options, open), timeoutMs, readPolicy })
 }
 
-/** Starts what a client runs on. A load generator uses it directly, without a promise for each operation. */
+/**
+ * Starts the engine that a `Client` wraps. A load generator uses the engine directly, to avoid a promise per
+ * operation.
+ */
 export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<Engine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits } = options
   const connectTimeoutMs = toTimeout(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
@@ -199,7 +205,10 @@ function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): { crede
   return { credentials: { user, password } }
 }
 
-/** Servers of which only the address is known, under the names that the transport has for such. */
+/**
+ * Maps bootstrap servers to their addresses. Their ids are not known yet, so the transport calls them
+ * `@host:port`.
+ */
 function addressesOf(servers: readonly string[]): Map<string, Address> {
   return new Map(servers.map((server) => [`@${server}`, toAddress(server)]))
 }

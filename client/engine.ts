@@ -23,7 +23,7 @@ import type { ClientState } from './core/state.ts'
 import { step } from './core/step.ts'
 import { SleepWatch } from './sleep-watch.ts'
 
-/** Waits for an operation. One of the two is called, once. */
+/** The callbacks of one operation. Exactly one of them is called, once. */
 export interface Waiter {
   done(result: OperationResult): void
   failed(error: StoreError): void
@@ -31,12 +31,12 @@ export interface Waiter {
 
 /** One timer serves all timeouts, so each may be late by this much. */
 const TICK_MS = 20
-/** An idle client looks this often whether it should ask for a map. */
+/** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
 
 /**
- * Runs the client's core: carries its messages over a transport, gives it the time, and settles promises.
- * Everything issued in one iteration of the event loop leaves in one payload per server.
+ * Runs the client's core: carries its messages over a transport, gives it the time, and settles promises. All
+ * requests issued in one iteration of the event loop are batched into one payload per server.
  */
 export class Engine implements ClientOutbox {
   readonly loop: EventLoop
@@ -49,7 +49,7 @@ export class Engine implements ClientOutbox {
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
   #isSendPlanned = false
-  /** Runs while anything is outstanding, and keeps the process alive for so long. */
+  /** Runs while any request is outstanding, and keeps the process alive during that time. */
   #ticker: Timer | null = null
   #slowTicker: Timer | null = null
   readonly #sleep: SleepWatch | null
@@ -63,7 +63,10 @@ export class Engine implements ClientOutbox {
     readonly refused: (error: StoreError) => void
   } | null = null
 
-  /** @param options.bootstrap - addresses of peers whose names are unknown; empty if names are enough. */
+  /**
+   * @param options.bootstrap - addresses of servers whose ids are not known yet. Empty if the transport needs
+   * only ids.
+   */
   constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
     this.loop = options.loop
     this.#state = options.state
@@ -81,10 +84,10 @@ export class Engine implements ClientOutbox {
   }
 
   /**
-   * Waits for the first map. Resolves with false if no server has told one after `timeoutMs`.
+   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`.
    *
-   * @throws {StoreError} `UNAUTHENTICATED`: a server does not believe who we are, or has not proved who it
-   * is. `INCOMPATIBLE_VERSION`: its release is too old or too new. Another try would end the same way.
+   * @throws {StoreError} `UNAUTHENTICATED`: a server rejected our login, or failed to authenticate itself.
+   * `INCOMPATIBLE_VERSION`: its release is too old or too new. A retry would fail in the same way.
    */
   start(transport: Transport, timeoutMs: number): Promise<boolean> {
     this.#transport = transport
@@ -100,7 +103,9 @@ export class Engine implements ClientOutbox {
     })
   }
 
-  /** Returns the time. If the machine has slept, the core is told so first. */
+  /**
+   * Returns the time. If the machine was suspended since the last call, the core first gets a `slept` event.
+   */
   #now(): Millis {
     const nowMs = asMillis(this.loop.timers.nowMs())
     if (this.#sleep?.hasSlept(nowMs)) step(this.#state, { type: 'slept', nowMs }, this)
@@ -124,7 +129,7 @@ export class Engine implements ClientOutbox {
     return this.#state.routing.configs
   }
 
-  /** Takes over what is newer in a map that the caller has from elsewhere. */
+  /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
     const message = { type: 'map-reply', call: 0, map } as const
     step(this.#state, { type: 'message', nowMs: this.#now(), from: '', message }, this)
@@ -191,7 +196,7 @@ export class Engine implements ClientOutbox {
   /** Closes the link to a bootstrap peer. Its next use dials again. */
   release(peer: string): void {
     const address = this.#bootstrap.get(peer)
-    if (address === undefined) return // it has a name, so it is the server itself
+    if (address === undefined) return // with nats the peer is the server itself, so keep the link
     this.#transport?.setAddress(peer, null)
     this.#transport?.setAddress(peer, address)
   }
@@ -237,7 +242,10 @@ export class Engine implements ClientOutbox {
     this.#checkReady()
   }
 
-  /** Fails `start`. Later refusals count as broken links: the other servers may serve. */
+  /**
+   * Fails `start` if it is still waiting. After the start, a refusal counts as a broken link, because other
+   * servers may still work.
+   */
   #onRefused(reason: string, code: Refusal): void {
     const waiting = this.#whenReady
     this.#whenReady = null
@@ -250,8 +258,8 @@ export class Engine implements ClientOutbox {
   }
 
   /**
-   * Cuts off a peer that does not speak our protocol. Its requests go elsewhere, or there again over a new
-   * connection.
+   * Disconnects a peer that sent an invalid message. Its requests are retried at another server, or over a
+   * new connection.
    */
   #dropLink(peer: string, error: CodecError): void {
     const address = this.#addresses.get(peer) ?? this.#bootstrap.get(peer)

@@ -29,10 +29,10 @@ export const TLS: Fields<TlsOptions> = {
 }
 
 /**
- * Says what is wrong with an object: it is none, it has an unknown field, or a value is of the wrong kind. A
- * known field whose value is `undefined` counts as absent.
+ * Checks that `given` is an object with only known fields, each with a value of an allowed kind. A known
+ * field whose value is `undefined` counts as absent.
  *
- * @returns null if nothing is wrong.
+ * @returns an error message, or null if the object is valid.
  */
 export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown>>): string | null {
   if (kindOf(given) !== 'object')
@@ -49,7 +49,7 @@ export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown
   return null
 }
 
-/** Lists the fields of limits or other settings that are all numbers, from their defaults. */
+/** Builds the `Fields` for settings that are all numbers, from their defaults. */
 export const numbersLike = <Given extends object>(defaults: Given): Fields<Given> =>
   Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as Fields<Given>
 
@@ -62,7 +62,7 @@ function kindOf(value: unknown): string {
   if (value instanceof Uint8Array) return 'bytes'
   if (Object.prototype.toString.call(value) === '[object Date]') return 'date'
   if (Array.isArray(value)) return 'array'
-  // The contents of these are no fields, so they would look like an empty object.
+  // A Map, a Set or a promise has no enumerable fields, so it would otherwise pass as an empty object.
   if (Symbol.iterator in value) return 'collection'
   return 'then' in value ? 'promise' : 'object'
 }

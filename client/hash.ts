@@ -15,15 +15,15 @@ const NO_OPTIONS = {}
 const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a name and a value'
 
 /**
- * Fields with values under one key, as in Redis. Each field is stored by itself: a change costs what the
- * field costs, however many others there are. A hash begins with its first field and ends with its last.
- * `client.delete` and `client.expire` work on the whole hash.
+ * A hash: fields with values under one key, as in Redis. Each field is stored separately, so the cost of a
+ * change does not depend on the number of other fields. A hash is created with its first field and deleted
+ * with its last. `client.delete` and `client.expire` work on the whole hash.
  *
  * Reads are linearizable and answered by any replica, and each method is one atomic step. Values are Buffers:
- * `String(value)` is their text. A name has at most about 4000 bytes, less the length of the key.
+ * `String(value)` is their text. A field name may have about 4000 bytes, minus the length of the key.
  *
  * Every method may fail with a `StoreError`, as those of the client do. `WRONG_TYPE`: the key holds something
- * else than a hash.
+ * other than a hash.
  */
 export class Hash {
   readonly #commands: KeyCommands
@@ -34,7 +34,7 @@ export class Hash {
   }
 
   /**
-   * Reads one field. @returns null: there is no such field.
+   * Reads one field. Returns null if there is no such field.
    *
    * @example
    * const name = await client.hash('user:42').get('name')
@@ -97,7 +97,7 @@ export class Hash {
     await this.#commands.write([['DEL'], setting(fields)], options)
   }
 
-  /** Deletes one field, or several in one step. @returns how many there were. */
+  /** Deletes one field, or several atomically. Returns how many of them existed. */
   async delete(fields: Bytes | readonly Bytes[], options: CallOptions = NO_OPTIONS): Promise<number> {
     const all = typeof fields === 'string' || fields instanceof Uint8Array ? [fields] : fields
     if (!Array.isArray(all)) throw badArgument('delete: name a field, or an array of fields')
@@ -106,11 +106,11 @@ export class Hash {
   }
 
   /**
-   * Adds to a whole number that is stored as decimal text. An absent field counts as 0. It adds once, even if
-   * it has to be retried.
+   * Adds to a whole number that is stored as decimal text. An absent field counts as 0. The increment is
+   * applied once, even if it has to be retried.
    *
    * @returns the sum.
-   * @throws {StoreError} `NOT_A_NUMBER`: the value is no whole number; nothing changed.
+   * @throws {StoreError} `NOT_A_NUMBER`: the value is not a whole number; nothing changed.
    *
    * @example
    * const visits = await client.hash('page:7').increment('visits')
@@ -121,8 +121,9 @@ export class Hash {
   }
 
   /**
-   * Yields all fields, in no particular order. It reads page by page, as they are taken. A field that is
-   * there the whole time is shown once; one that comes or goes meanwhile may be shown or not.
+   * Yields all fields, in no particular order. It reads page by page, as fields are consumed. A field that
+   * exists during the whole scan is returned once. A field that is added or deleted meanwhile may or may not
+   * be returned.
    *
    * @example
    * for await (const { field, value } of client.hash('user:42').scan()) console.log(field, String(value))

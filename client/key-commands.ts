@@ -7,7 +7,11 @@ import { CALL, checkFields, GET } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
 import { ErrorReply, readReply } from './replies.ts'
 
-/** Runs commands of Redis in one piece. @returns a reply for each. @throws {StoreError} nothing was done. */
+/**
+ * Runs Redis commands atomically.
+ * @returns one reply per command.
+ * @throws {StoreError} if the commands were refused; then none has run.
+ */
 type RunRequests = (
   requests: readonly (readonly Bytes[])[],
   options: CallOptions & { readonly writes: boolean },
@@ -18,7 +22,7 @@ export type KeyCommand = readonly [command: string, ...args: Bytes[]]
 
 const ownBytes = (bytes: Buffer): Buffer => Buffer.from(bytes)
 
-/** Sends commands of Redis on one key that holds a collection. */
+/** Sends Redis commands for one key that holds a collection. */
 export class KeyCommands {
   readonly #key: Buffer
   readonly #run: RunRequests
@@ -61,7 +65,7 @@ export class KeyCommands {
 }
 
 export interface MembersOptions extends GetOptions {
-  /** Number of members that one request returns, more or less. Default: 256. */
+  /** Approximate number of members that one request returns. Default: 256. */
   readonly pageSize?: number
 }
 
@@ -69,7 +73,7 @@ export interface MembersOptions extends GetOptions {
 export interface Member {
   /** The name read as UTF-8; empty in a list. */
   readonly field: string
-  /** The name as it is stored: not every name is text. */
+  /** The name as raw bytes, for names that are not valid UTF-8. */
   readonly fieldBytes: Uint8Array
   /** The value of the field, or the score of a member of a sorted set. Empty in a set. */
   readonly value: Buffer
@@ -85,7 +89,7 @@ const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
   value,
 })
 
-/** Yields the members of a collection. It reads page by page, as they are taken. */
+/** Yields the members of a collection. It reads page by page, as members are consumed. */
 export async function* scanMembers(
   commands: Reads,
   type: CollectionType,
@@ -118,7 +122,7 @@ type ReadPage = (
   options: GetOptions,
 ) => Promise<MembersPage>
 
-/** @param width - how many parts of the reply tell one member: its name, or also its value. */
+/** @param width - elements of the reply per member: 1 for only its name, 2 for its name and value. */
 const scanned =
   (command: string, width: 1 | 2): ReadPage =>
   async (commands, { cursor, pageSize }, options) => {
@@ -137,7 +141,7 @@ const listed: ReadPage = async (commands, { cursor, pageSize }, options) => {
     const next = values.length < pageSize ? null : String(end)
     return { members: values.map((value) => memberOf(EMPTY, value)), next }
   } catch (error) {
-    // Unlike a scan, the command does not end early where values are large.
+    // Unlike a scan, LRANGE does not shorten its reply when values are large. So retry with a smaller page.
     if (!(error instanceof StoreError && error.code === 'TOO_LARGE') || pageSize === 1) throw error
     return listed(commands, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
   }

@@ -1,6 +1,6 @@
 /**
- * Ends the process because of an unexpected error, like an unhandled rejection: with its stack, and through
- * the listeners that the process has for such errors.
+ * Ends the process because of an unexpected error. It raises an unhandled rejection, so that the stack is
+ * printed and the process's error listeners run.
  */
 export function endWithBug(error: unknown): void {
   void Promise.reject(error)

@@ -1,6 +1,6 @@
 import type { EventLoop, Timer, Timers } from '../protocol/timers.ts'
 
-/** The time of this very process. */
+/** The real clock and timers of Node.js. */
 export const nodeTimers: Timers = {
   nowMs: () => performance.now(),
   after(ms: number, run: () => void): Timer {
@@ -13,7 +13,7 @@ export const nodeTimers: Timers = {
   },
 }
 
-/** The event loop of this very process. */
+/** The real event loop of Node.js. */
 export const nodeLoop: EventLoop = {
   timers: nodeTimers,
   wallMs: () => Date.now(),

@@ -1,4 +1,4 @@
-/** The fields that each call of the store's client understands. It refuses all others. */
+/** The options that each call of the store's client accepts. All other options are rejected. */
 import { badArgument, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
 import { BYTES, type Fields, mismatchOf } from './fields.ts'
 import type {
@@ -14,7 +14,7 @@ import type {
   WatchOptions,
 } from './options.ts'
 
-/** @throws {StoreError} `BAD_ARGUMENT`: `given` has other fields, or values of other kinds. */
+/** @throws {StoreError} `BAD_ARGUMENT` if `given` has an unknown field, or a value of the wrong type. */
 export function checkFields(call: string, given: unknown, fields: Fields<Record<string, unknown>>): void {
   const mismatch = mismatchOf(given, fields)
   if (mismatch !== null) throw badArgument(`${call}: ${mismatch}`)

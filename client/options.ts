@@ -5,28 +5,28 @@ import type { ReadPolicy } from './core/events.ts'
 import type { StoredValue } from './stored-value.ts'
 
 export interface CallOptions {
-  /** Gives up after this long. Default: what `connect` was told. */
+  /** Timeout of this call. Default: the `timeoutMs` given to `connect`. */
   readonly timeoutMs?: number
 }
 
 export interface GetOptions extends CallOptions {
-  /** Default: `'strong'`, linearizable. */
+  /** How fresh the read must be. Default: `'strong'`, which is linearizable. */
   readonly consistency?: ConsistencyOption
-  /** Which replica answers. Default: what `connect` was told. */
+  /** Which replica answers. Default: the `readPolicy` given to `connect`. */
   readonly readPolicy?: ReadPolicy
 }
 
 export interface PutOptions extends CallOptions, ExpiryOptions, ConditionOptions {}
 
 export interface DeleteOptions extends CallOptions {
-  /** Deletes only this version. */
+  /** Deletes the key only if it has this version. */
   readonly ifVersion?: number
 }
 
 export interface ScanOptions extends GetOptions {
-  /** Only keys that begin with it. Default: all keys. */
+  /** Returns only keys that begin with this prefix. Default: all keys. */
   readonly prefix?: Bytes
-  /** Items that one request to one chain returns at most. Default: 256. */
+  /** Maximum number of items per request to a chain. Default: 256. */
   readonly pageSize?: number
 }
 
@@ -37,13 +37,14 @@ export interface ScriptOptions extends CallOptions {
 
 export interface WatchOptions {
   /**
-   * The first seq to show: one number for all chains, or `watch.positions` of an earlier watch. Other chains
-   * begin with present changes. Default: all begin with present changes.
+   * The first seq to deliver: one number for all chains, or `watch.positions` of an earlier watch. A chain
+   * that is missing from the positions starts at its first entry. Default: every chain starts with its next
+   * change.
    */
   readonly fromSeq?: number | Readonly<Record<string, number>>
-  /** First shows what there is now, each key once, and then what changes. Default: false. */
+  /** Whether to deliver all existing keys first, each once, and then the changes. Default: false. */
   readonly snapshot?: boolean
-  /** Which replica is asked. Default: what `connect` was told. */
+  /** Which replica is asked. Default: the `readPolicy` given to `connect`. */
   readonly readPolicy?: ReadPolicy
 }
 
@@ -52,10 +53,10 @@ export interface WatchOptions {
  */
 export type WriteOutcome =
   | { readonly applied: true; readonly version: number }
-  /** The condition did not hold for `current`; null: the key is absent. */
+  /** The condition did not hold. `current` is the key's value, or null if the key is absent. */
   | { readonly applied: false; readonly current: StoredValue | null }
 
-/** A condition of a transaction: exactly one of the four. */
+/** A condition of a transaction. Give exactly one of `ifValue`, `ifVersion`, `ifAbsent` and `ifPresent`. */
 export interface TransactionCompare extends ConditionOptions {
   readonly key: Bytes
   readonly ifValue?: Bytes
@@ -74,9 +75,9 @@ export interface Transaction {
 }
 
 export interface TransactionOutcome {
-  /** False where a compare did not hold: nothing was written. */
+  /** False if a compare did not hold. Then nothing was written. */
   readonly applied: boolean
-  /** Version of all that was written; 0 where nothing was. */
+  /** The new version of all written keys, or 0 if nothing was written. */
   readonly version: number
   /** Values before the writes, in the order of `read`. */
   readonly reads: readonly (StoredValue | null)[]

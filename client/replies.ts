@@ -1,4 +1,4 @@
-/** Reads the replies of Redis, in the form of RESP3. */
+/** Parses Redis replies in the RESP3 format. */
 import { StoreError } from '../protocol/errors.ts'
 
 /**
@@ -15,7 +15,7 @@ export type ScriptValue =
   | ReadonlyMap<ScriptValue, ScriptValue>
   | ReadonlySet<ScriptValue>
 
-/** An error instead of a value. */
+/** An error reply. */
 export class ErrorReply {
   readonly text: string
 
@@ -31,7 +31,10 @@ export function scriptValueOf(reply: Uint8Array): ScriptValue {
   return value as ScriptValue
 }
 
-/** Reads a reply. @param toBulk - makes a value of the bytes of a string. */
+/**
+ * Parses one reply.
+ * @param toBulk - converts the bytes of a string to the value to return.
+ */
 export function readReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer) => Bulk) {
   const { buffer, byteOffset, byteLength } = reply
   const bytes = Buffer.from(buffer, byteOffset, byteLength)
@@ -58,7 +61,7 @@ export function readReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer) => Bu
         return toBulk(Buffer.from(head))
       case '$':
         return head === '-1' ? null : toBulk(bulk(Number(head)))
-      case '=': // three letters name a format, and a colon follows
+      case '=': // verbatim string: skip its three-letter format and the colon
         return toBulk(bulk(Number(head)).subarray(4))
       case ':':
       case '(':

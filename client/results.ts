@@ -1,4 +1,4 @@
-/** Turns what the protocol answers into what callers get. */
+/** Converts the protocol's results into the values that callers get. */
 
 import { isRoot, rootOf } from '../protocol/collections.ts'
 import type { Versioned, WriteResult } from '../protocol/commands.ts'
@@ -25,7 +25,10 @@ export function outcomeOf(result: WriteResult): WriteOutcome {
   return { applied: true, version: versionOf(result) }
 }
 
-/** The answer's version also dates what was read; it is a version of keys only where some were written. */
+/**
+ * Converts a transaction's result. The result always has a version, but callers get it only if the
+ * transaction wrote something.
+ */
 export function transactionOutcomeOf(result: WriteResult, writes: boolean): TransactionOutcome {
   const applied = result.type === 'read-back' && result.applied
   return { applied, version: applied && writes ? versionOf(result) : 0, reads: readsOf(result) }
@@ -36,7 +39,10 @@ export const versionOf = (result: WriteResult): number => ('version' in result ?
 export const numberOf = (result: WriteResult): number =>
   result.type === 'written' && result.number !== null ? result.number : Number.NaN
 
-/** The command made no sense for the value that it met; nothing changed. */
+/**
+ * Returns the error if the command was not valid for the key's current value, otherwise null. A refused
+ * command changes nothing.
+ */
 export const refusalOf = (result: OperationResult): StoreError | null =>
   result.type === 'refused' ? new StoreError(result.code, result.message) : null
 

@@ -5,7 +5,7 @@ import type { ChainId, Key } from '../protocol/ids.ts'
 import type { Timers } from '../protocol/timers.ts'
 import { sleep } from './sleep.ts'
 
-/** Reads one page of one chain: what follows `after`. */
+/** Reads one page of one chain, starting after the key `after`. */
 export type ReadPage = (chain: ChainId, after: Key | null) => Promise<ReadResult>
 
 export interface Scanned {
@@ -15,7 +15,7 @@ export interface Scanned {
   readonly committed: boolean
 }
 
-/** Pause before a scan asks again by a newer map. */
+/** Pause before a scan retries with a newer map. */
 const MOVE_PAUSE_MS = 20
 
 type Page = ReadResult & { type: 'page' }
@@ -44,7 +44,7 @@ class Cursor {
     return this.#page?.keys[this.#at] ?? null
   }
 
-  /** Whether a page must be read before `key` can tell. */
+  /** Whether another page must be read before `key` is valid. */
   get isEmpty(): boolean {
     return this.key === null && (this.#page === null || this.#page.more)
   }
@@ -97,17 +97,18 @@ async function* mergeScans(
 export interface ScanMap {
   readonly chains: readonly ChainId[]
   lastMoveOf(chain: ChainId): number
-  /** Returns the version after which a removed chain has no changes; null: the chain was not removed. */
+  /** Returns the last seq at which a removed chain may have changes, or null if the chain was not removed. */
   endOf(chain: ChainId): number | null
 }
 
 /**
- * Scans all chains, also while slots move between them. Every page says by which map it was asked for, and a
- * chain refuses it if its slots have changed since. The scan then goes on by the next map, after the last key
- * that it has shown. Otherwise it would miss keys that went to a chain that it had read already.
+ * Scans all chains, even while slots move between them. Each page request names the chain's last slot move in
+ * our map, and the chain refuses the request if its slots have changed since. The scan then restarts with the
+ * newer map, after the last key that it returned. Otherwise it would miss keys that moved to a chain that it
+ * had already read.
  *
- * @param options.from - begins after this key. Default: with the first one.
- * @param options.patienceMs - the scan fails after it was refused for so long.
+ * @param options.from - the scan begins after this key. Default: at the first key.
+ * @param options.patienceMs - the scan fails if its requests are refused for this long.
  */
 export async function* scanAll(
   map: ScanMap,

@@ -1,9 +1,8 @@
 import type { EventLoop } from '../protocol/timers.ts'
 
 /**
- * Notices that the machine has slept. Sleep stops the monotonic clock and not the wall clock, so afterwards
- * the wall clock has gained time. If somebody sets the wall clock ahead, that looks the same, which is
- * harmless.
+ * Detects that the machine was suspended. A suspension stops the monotonic clock but not the wall clock, so
+ * the wall clock gains time. Setting the wall clock forward looks the same, which is harmless.
  */
 export class SleepWatch {
   readonly #loop: EventLoop
@@ -26,5 +25,5 @@ export class SleepWatch {
   }
 }
 
-/** A shorter sleep is covered by the share of a delegation that the client does not use. */
+/** A shorter suspension need not be detected: the client's safety margin on each delegation covers it. */
 const UNNOTICED_MS = 50

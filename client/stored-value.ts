@@ -10,11 +10,14 @@ export type ValueType = 'string' | CollectionType
 /** A value as it was stored under a key. */
 export class StoredValue {
   readonly type: ValueType
-  /** The bytes. Yours to keep. Empty if the key holds a hash. */
+  /** The bytes of the value. The caller may keep or modify them. Empty if the key holds a collection. */
   readonly value: Uint8Array
   /** Number of the write that stored it. It grows with every write of the key, even after a delete. */
   readonly version: number
-  /** False where this value may still vanish: possible for reads that are not strong (trap 19). */
+  /**
+   * False if the write is not committed yet and may still be lost. Only reads that are not strong can return
+   * that (trap 19).
+   */
   readonly committed: boolean
   readonly #expiresAtWallMs: number
 
@@ -39,7 +42,7 @@ export class StoredValue {
   }
 }
 
-/** Null: never. */
+/** Converts an expiry time to a `Date`, or to null if the key never expires. */
 export const expiryDate = (atWallMs: number): Date | null =>
   atWallMs === 0 ? null : new Date(Math.min(atWallMs, DATE_MS_MAX))
 
@@ -55,7 +58,7 @@ export class ScanItem extends StoredValue {
     this.key = Buffer.from(keyBytes, 'latin1').toString('utf8')
   }
 
-  /** The key as it is stored: not every key is text. */
+  /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
     return Uint8Array.from(this.#keyBytes, (byte) => byte.charCodeAt(0))
   }

@@ -31,7 +31,7 @@ export function toTransaction(transaction: Transaction): {
   return { command, keys }
 }
 
-/** @throws {StoreError} `TOO_LARGE`: no server takes a command with these keys. */
+/** @throws {StoreError} `TOO_LARGE` if the keys exceed the servers' limit for one command. */
 export function checkKeyBytes(call: string, keys: readonly Key[]): void {
   const excess = tooManyKeys(keys)
   if (excess !== null) throw new StoreError('TOO_LARGE', `${call}: ${excess}`)
@@ -59,9 +59,9 @@ function toMutation(write: TransactionWrite): Mutation {
 }
 
 /**
- * The slot by which a command finds its chain. A script without keys may go to any chain.
+ * Returns the slot that decides a command's chain. A script without keys may go to any chain.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: another command has no keys.
+ * @throws {StoreError} `BAD_ARGUMENT` if any other command has no keys.
  */
 export function slotOfCommand(command: WriteCommand): number {
   const [key] = keysOfCommand(command)

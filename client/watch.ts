@@ -5,13 +5,16 @@ import type { FeedItem, FeedPorts, FeedStart } from './chain-feed.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 
-/** Longest wait for a page of a chain without changes. A dead replica is noticed a second later. */
+/**
+ * How long a replica may hold a request while its chain has no changes. A dead replica is detected one second
+ * after that.
+ */
 const WAIT_MS = asMillis(2_000)
 const EMPTY = new Uint8Array()
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 const toText = (text: string): string => Buffer.from(text, 'latin1').toString('utf8')
 
-/** One write of one key, or of one field of a hash, as a watch shows it. */
+/** One write of one key, or of one field of a hash, as a watch delivers it. */
 export class Change {
   readonly chain: string
   /**
@@ -20,8 +23,8 @@ export class Change {
    */
   readonly seq: number
   /**
-   * Epoch of the chain at that write; 0 in a snapshot. A seq only returns, under another epoch, after an
-   * operator's reset.
+   * Epoch of the chain at that write, or 0 in a snapshot. A seq is reused, with another epoch, only after an
+   * operator has reset the chain.
    */
   readonly epoch: number
   /** The key read as UTF-8. */
@@ -34,11 +37,11 @@ export class Change {
   /** The type of the key; null: it was deleted, or has expired. */
   readonly type: ValueType | null
   /**
-   * The value of the key or of the field, or the score of a member. Null: that was deleted, or has expired.
-   * Empty, without a field: a hash or another collection has a new time to live.
+   * The new value of the key or field, or the new score of a member. Null if it was deleted or has expired.
+   * If the value is empty and `field` is null, a collection got a new time to live.
    */
   readonly value: Uint8Array | null
-  /** This is how it stood when the watch began (`snapshot: true`), not something that has just changed. */
+  /** True if this is part of the initial snapshot (`snapshot: true`), rather than a new change. */
   readonly snapshot: boolean
   readonly #keyBytes: string
   readonly #fieldBytes: string | null
@@ -64,17 +67,17 @@ export class Change {
     return this.value === null
   }
 
-  /** The key as it is stored: not every key is text. */
+  /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
     return bytesOf(this.#keyBytes)
   }
 
-  /** The name of the field as it is stored. */
+  /** The field's name as raw bytes. */
   get fieldBytes(): Uint8Array | null {
     return this.#fieldBytes === null ? null : bytesOf(this.#fieldBytes)
   }
 
-  /** The value read as UTF-8; empty where it was deleted. */
+  /** The value read as UTF-8, or an empty string after a delete. */
   text(): string {
     const { buffer, byteOffset, byteLength } = this.value ?? new Uint8Array()
     return Buffer.from(buffer, byteOffset, byteLength).toString('utf8')
@@ -96,7 +99,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * Resolves once the watch has a position in every chain: whatever is written from then on will be shown.
+   * Resolves once the watch has a position in every chain: every later write will be delivered.
    *
    * @example
    * const watch = client.watch('user:')
@@ -108,8 +111,8 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
 
   /**
    * The position for a later watch: pass it as `fromSeq`. The last returned change counts as handled when the
-   * next one is asked for. It may be shown again with its whole transaction, so drop changes that you know by
-   * `chain` and `seq`. Chains with an unfinished snapshot are missing.
+   * next one is asked for. It may be delivered again with its whole transaction, so use `chain` and `seq` to
+   * drop duplicates. Chains with an unfinished snapshot are missing.
    */
   get positions(): Readonly<Record<string, number>> {
     return this.#feed.positions
@@ -121,8 +124,8 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * Returns all available changes, with whole entries of each chain, and waits if there are none. They count
-   * as handled when it returns. Empty: the watch was closed.
+   * Returns all available changes, and waits if there are none. The changes of one log entry are never split
+   * over two pages. They count as handled when it returns. An empty page means that the watch was closed.
    *
    * @throws as `next` does.
    *
@@ -138,7 +141,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
     return page
   }
 
-  /** Ends the watch: whoever waits for a change hears that there will be none. */
+  /** Ends the watch. A pending `next` resolves as done. */
   close(): void {
     this.#feed.close()
   }

@@ -12,11 +12,14 @@ export interface CoordinatorOptions {
   readonly sessionTimeoutMs?: number
   /** Prefix of every path, for example `/app`. It must exist. Default: none. */
   readonly chroot?: string
-  /** Whether to open a new session when the old one has expired. Default: false; `renew()` does it then. */
+  /**
+   * Whether to open a new session automatically when the old one has expired. Default: false; call `renew()`
+   * instead.
+   */
   readonly renewExpired?: boolean
-  /** Logins for every member, shown before any request, as by `addAuth`. Default: none. */
+  /** Logins that are sent on every connection before any request, as by `addAuth`. Default: none. */
   readonly auth?: readonly Identification[]
-  /** Access list of new znodes that have none of their own. Default: everyone may do everything. */
+  /** ACL for znodes that are created without one. Default: everyone may do everything. */
   readonly acl?: readonly Acl[]
   /** Certificates in PEM for TLS. Default: no TLS. */
   readonly tls?: TlsSource
@@ -29,8 +32,9 @@ export interface Identification {
 }
 
 /**
- * `connected`: requests are sent. `disconnected`: the client looks for a member, and the session may live on.
- * `expired`: the session is over, its ephemeral znodes and one-shot watches are gone. `closed`: by `close`.
+ * `connected`: requests are sent. `disconnected`: the client is reconnecting, and the session may still be
+ * valid. `expired`: the session is over, its ephemeral znodes and one-shot watches are gone. `closed`:
+ * `close` was called.
  */
 export type CoordinatorState = 'connecting' | 'connected' | 'disconnected' | 'expired' | 'closed'
 
@@ -55,13 +59,19 @@ export interface AddWatchOptions {
 export interface CreateOptions {
   /** Whether the znode is deleted with the session. */
   readonly ephemeral?: boolean
-  /** Whether to append a number that grows with every child of the parent. */
+  /**
+   * Whether to append a sequence number to the name. The number grows with every child created under the
+   * parent.
+   */
   readonly sequential?: boolean
-  /** Whether the ensemble deletes the znode some time after its last child. */
+  /** Whether the ensemble deletes the znode some time after its last child was deleted. */
   readonly container?: boolean
-  /** The ensemble deletes the znode if it has no children and was not written for so long: 1 to 2^40 - 1. */
+  /**
+   * The ensemble deletes the znode if it has no children and was not written for this long. Range: 1 to 2^40
+   * - 1.
+   */
   readonly ttlMs?: number
-  /** Access list; nothing is inherited. Default: that of the client, which is everyone everything. */
+  /** The znode's ACL. It inherits nothing from its parent. Default: the client's `acl` option. */
   readonly acl?: readonly Acl[]
 }
 
@@ -99,7 +109,7 @@ export interface Reconfiguration {
 }
 
 export interface SessionInfo {
-  /** 0n: there is none yet. */
+  /** The session's id, or 0n if there is no session yet. */
   readonly sessionId: bigint
   /** The timeout that the ensemble has granted. */
   readonly timeoutMs: number
@@ -111,12 +121,12 @@ export interface SessionInfo {
 export type Stop = () => void
 
 /**
- * A session with an ensemble that speaks ZooKeeper's client protocol: ours, or Apache ZooKeeper.
- * Requests may be pipelined: they are sent, take effect and are answered in call order. A watch callback runs
- * before any reply that reflects a later state resolves. After a break the client goes to another member,
- * with the same session and watches.
- * Every request may throw a `CoordinatorError`: `CONNECTION_LOSS` (a write may have happened, unless
- * `outcome` is `definite`), `SESSION_EXPIRED`, `CLOSED`, besides those named at it.
+ * A session with an ensemble that speaks ZooKeeper's client protocol: ours, or Apache ZooKeeper. Requests may
+ * be pipelined: they are sent, take effect and are answered in call order. A watch callback runs before any
+ * reply that reflects a later state resolves. If the connection breaks, the client connects to another
+ * member, with the same session and watches. Every request may throw a `CoordinatorError`: `CONNECTION_LOSS`
+ * (a write may have happened, unless `outcome` is `definite`), `SESSION_EXPIRED`, `CLOSED`, besides the
+ * errors that its method lists.
  *
  * @example
  * const zk = coordinator({ servers: '127.0.0.1:2181,127.0.0.1:2182', sessionTimeoutMs: 6000 })
@@ -132,7 +142,7 @@ export interface CoordinatorClient {
    */
   create(path: string, data: ZnodeData, options?: CreateOptions): Promise<string>
   /**
-   * Creates what is missing of a path, as persistent znodes without data. Existing ones stay as they are.
+   * Creates the missing znodes of a path, as persistent znodes without data. Existing znodes are not changed.
    */
   ensurePath(path: string): Promise<void>
   /**
@@ -145,8 +155,8 @@ export interface CoordinatorClient {
   /** @returns the Stat, or null if there is no such znode; `watch` is then called when it is created. */
   exists(path: string, options?: WatchOption): Promise<Stat | null>
   /**
-   * Reads a znode at the member that this session is connected to: never older than what the session has
-   * seen, but perhaps older than what others have written. `sync` before it closes that gap.
+   * Reads a znode at the member that this session is connected to. The result is never older than what this
+   * session has seen, but may miss recent writes of other clients. Call `sync` first to see those too.
    *
    * @throws {CoordinatorError} `NO_NODE`; no watch is set then.
    */
@@ -161,13 +171,14 @@ export interface CoordinatorClient {
   /** @throws {CoordinatorError} `NO_NODE`; no watch is set then. */
   getChildren(path: string, options?: WatchOption): Promise<readonly string[]>
   /**
-   * Changes who belongs to the ensemble. Resolves once that is done: new members have caught up and vote,
-   * others have left.
+   * Changes the members of the ensemble. Resolves when the new members have caught up and vote, and the
+   * removed members have left.
    *
-   * @param change.joining - `server.4=host:peerPort:electionPort[:observer];clientHost:clientPort`, several
-   * with commas between.
-   * @param change.leaving - numbers, with commas between.
-   * @param change.version - of `/zookeeper/config`, as its last line has it; -1, the default, is any.
+   * @param change.joining - comma-separated rows of the form
+   * `server.4=host:peerPort:electionPort[:observer];clientHost:clientPort`.
+   * @param change.leaving - comma-separated member numbers.
+   * @param change.version - the expected version of `/zookeeper/config`, from its last line; -1, the default,
+   * is any.
    * @returns the data of `/zookeeper/config`.
    * @throws {CoordinatorError} `NO_AUTH`, `BAD_VERSION`, `BAD_ARGUMENTS`, `RECONFIG_IN_PROGRESS`,
    * `NEW_CONFIG_NO_QUORUM`.
@@ -185,8 +196,9 @@ export interface CoordinatorClient {
   multi(steps: readonly MultiStep[]): Promise<readonly MultiStepResult[]>
 
   /**
-   * @throws {CoordinatorError} `NO_NODE`; `NO_AUTH`: neither READ nor ADMIN. Without ADMIN digests are shown
-   * as `user:x`.
+   * Reads a znode's ACL. Without the ADMIN permission, digests are returned as `user:x`.
+   *
+   * @throws {CoordinatorError} `NO_NODE`; `NO_AUTH` if the client has neither READ nor ADMIN.
    */
   getAcl(path: string): Promise<ZnodeAcl>
   /**
@@ -200,8 +212,8 @@ export interface CoordinatorClient {
    */
   setAcl(path: string, acl: readonly Acl[], version?: number): Promise<Stat>
   /**
-   * Shows an identity to this member and to all later ones, for all further requests: `addAuth('digest',
-   * 'user:password')`. Waits for a member, however long that takes.
+   * Authenticates all further requests, on this connection and on later ones: `addAuth('digest',
+   * 'user:password')`. Waits without a timeout until a member answers.
    *
    * @throws {CoordinatorError} `AUTH_FAILED`: the server refuses it, and ends the connection.
    */
@@ -224,11 +236,11 @@ export interface CoordinatorClient {
    */
   watchChildren(path: string, deliver: (children: readonly string[] | null) => void): Stop
   /**
-   * Watches a znode, which need not exist, until it is stopped or the session ends: every change of the
-   * znode, and of the list of its children. With `recursive`, every change of the znode and of all below it;
-   * there is no `children-changed` then, because each creation and deletion is an event. After a lost
-   * connection the watch is set again at the next member. Events in between are lost, so read again at
-   * `connected`.
+   * Sets a persistent watch, which lasts until it is stopped or the session ends. The znode need not exist.
+   * The watch reports every change of the znode and of its list of children. With `recursive`, it reports
+   * every change of the znode and of all znodes below it. There is no `children-changed` then, because each
+   * creation and deletion is an event. After a lost connection the watch is set again at the next member.
+   * Events in between are lost, so read again at `connected`.
    *
    * @returns a function that ends the watch.
    * @throws {CoordinatorError} the server is an Apache ZooKeeper older than 3.6.
@@ -245,8 +257,8 @@ export interface CoordinatorClient {
   /** Opens a new session after the old one expired. */
   renew(): void
   /**
-   * Ends the session, and with it its ephemeral znodes, if a member can be reached within a second; resolves
-   * in any case.
+   * Closes the client. If a member can be reached within a second, this ends the session and deletes its
+   * ephemeral znodes. Resolves in any case.
    */
   close(): Promise<void>
 }

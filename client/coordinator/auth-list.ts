@@ -8,15 +8,18 @@ interface Entry {
 }
 
 /**
- * The identities that the client has shown. The server forgets them with the connection, so each is shown
- * again at the next member. Their replies have an order of their own, ahead of those of other requests.
+ * The client's credentials. A server forgets them when the connection closes, so they are sent again on each
+ * new connection. Replies to auth requests come in their own order, and may overtake replies to other
+ * requests.
  */
 export class AuthList {
   #entries: Entry[] = []
-  /** Identities without an answer on this connection. */
+  /** Auth requests sent on this connection that are not answered yet. */
   #sent: Entry[] = []
 
-  /** @param isOpen - whether to send it now; if not, it is sent with all others when a connection opens. */
+  /**
+   * @param isOpen - whether the caller sends the request now. Otherwise it is sent when a connection opens.
+   */
   add(
     shown: { readonly scheme: string; readonly auth: Uint8Array },
     isOpen: boolean,
@@ -36,14 +39,14 @@ export class AuthList {
     return this.rest()
   }
 
-  /** Requests for those that have been added since. */
+  /** Returns requests for the identities that were added since the last call of `requests`. */
   rest(): readonly RequestOf<'auth'>[] {
     const rest = this.#entries.filter((entry) => !this.#sent.includes(entry))
     this.#sent.push(...rest)
     return rest.map(({ request }) => request)
   }
 
-  /** Handles the answer for the oldest waiting identity. A refused one is not shown again. */
+  /** Handles the reply to the oldest pending auth request. A refused identity is not sent again. */
   onReply(err: number): void {
     const entry = this.#sent.shift()
     if (entry === undefined) return
@@ -55,8 +58,8 @@ export class AuthList {
     entry.onFail(errorOf(err, `addAuth ${entry.request.scheme}`))
   }
 
-  /** Fails all that wait for an answer. The identities are kept for the next session. */
+  /** Fails all auth requests that wait for a reply. The identities are kept for the next session. */
   failAll(error: CoordinatorError): void {
-    for (const { onFail } of this.#entries) onFail(error) // nothing, where it was answered before
+    for (const { onFail } of this.#entries) onFail(error) // no effect on a promise that is already settled
   }
 }

@@ -6,7 +6,10 @@ import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/r
 import type { Link, SessionPlatform } from './platform.ts'
 
 export interface ConnectionEvents {
-  /** The member answered the first packet. `timeoutMs` of 0 or less: the session is over. */
+  /**
+   * The member has answered the ConnectRequest. A `timeoutMs` of 0 or less means that the session has
+   * expired.
+   */
   onOpen(response: ConnectResponse): void
   onPacket(packet: Uint8Array): void
   /** Called exactly once, as the last event, whichever side has closed. */
@@ -16,7 +19,7 @@ export interface ConnectionEvents {
 /** Longest reply. It may exceed the limit for requests, because a list of children can be long. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
-/** One connection to one member, from the dial to its end. Wrong bytes end it. */
+/** One connection to one member, from dialling to closing. A malformed packet closes it. */
 export class MemberConnection {
   readonly #link: Link
   readonly #timers: Timers
@@ -25,7 +28,7 @@ export class MemberConnection {
   readonly #deadline: Timer
   #open = false
   #closed = false
-  /** Value of `nowMs` at the last packet in each direction. */
+  /** When the last packet was received, and when the last one was sent. */
   receivedAtMs: number
   sentAtMs: number
 

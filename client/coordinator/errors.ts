@@ -38,9 +38,7 @@ const COORDINATOR_ERRORS = {
    * The connection broke before the reply, or no member could be reached at all (then `outcome` is definite).
    */
   CONNECTION_LOSS: { zk: 'ConnectionLoss', outcome: 'indefinite' },
-  /**
-   * `close` was called before the request, or while it waited for its reply; then `outcome` is indefinite.
-   */
+  /** `close` was called. If the request was already waiting for its reply, `outcome` is indefinite. */
   CLOSED: { zk: null, outcome: 'definite' },
   /** Any other code of the server; the message names it. */
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
@@ -75,7 +73,7 @@ export class CoordinatorError extends Error {
   }
 }
 
-/** Makes the error for a code of the server. */
+/** Creates the error for a server's numeric error code. */
 export function errorOf(number: number, what: string, index?: number): CoordinatorError {
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })

@@ -2,14 +2,14 @@ import type { CoordinatorState, Stop, WatchCallback } from './api.ts'
 import { isCoordinatorError } from './errors.ts'
 
 /**
- * Reads now, after every change, and after whatever may have hidden one. There is one read at a time, so that
- * the delivered state never goes back.
+ * Reads a value now, after every change, and after any connection failure that may have hidden a change. Only
+ * one read runs at a time, so an older value is never delivered after a newer one.
  */
 export function keepReading<Value>(options: {
-  /** Reads, and leaves a one-shot watch behind. */
+  /** Reads the value and sets a one-shot watch on it. */
   readonly read: (watch: WatchCallback) => Promise<Value>
   readonly deliver: (value: Value) => void
-  /** Called with an error of `read` or `deliver` that is not the client's own. */
+  /** Called with an error of `deliver`, or with an error of `read` that is not a `CoordinatorError`. */
   readonly onBug: (error: unknown) => void
   readonly onState: (listener: (state: CoordinatorState) => void) => Stop
 }): Stop {

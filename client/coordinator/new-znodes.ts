@@ -10,7 +10,8 @@ export const EVERYBODY: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'wor
 type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' | 'createTTL' }>
 
 /**
- * Makes the operation that creates such a znode. Plain ones, containers and those with a TTL have one each.
+ * Builds the operation that creates a znode. Plain znodes, containers and TTL znodes each have their own
+ * operation.
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: the options contradict each other.
  */

@@ -6,7 +6,10 @@ import { endWithBug } from '../node-bug.ts'
 import { nodeTimers } from '../node-timers.ts'
 import type { Link, LinkEvents, SessionPlatform } from './platform.ts'
 
-/** Sessions over sockets. @param tls - null: no TLS. */
+/**
+ * The session platform for Node.js, with real sockets and timers.
+ * @param tls - the TLS settings, or null for plain TCP.
+ */
 export const nodePlatformOver = (tls: TlsSource | null): SessionPlatform => ({
   timers: nodeTimers,
   random: () => Math.random(),

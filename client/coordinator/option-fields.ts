@@ -1,4 +1,4 @@
-/** The fields that each call of the coordinators' client understands. It refuses all others. */
+/** The options that each call of the coordinator client accepts. All other options are rejected. */
 import { BYTES, type Fields, mismatchOf } from '../fields.ts'
 import type {
   AddWatchOptions,
@@ -11,7 +11,9 @@ import type {
 } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
-/** @throws {CoordinatorError} `BAD_ARGUMENTS`: `given` has other fields, or values of other kinds. */
+/**
+ * @throws {CoordinatorError} `BAD_ARGUMENTS` if `given` has an unknown field, or a value of the wrong type.
+ */
 export function checkFields(call: string, given: unknown, fields: Fields<Record<string, unknown>>): void {
   const mismatch = mismatchOf(given, fields)
   if (mismatch !== null) throw new CoordinatorError('BAD_ARGUMENTS', `${call}: ${mismatch}`)
@@ -52,7 +54,7 @@ const STEPS: { readonly [Step in MultiStep as Step['type']]: Fields<Step> } = {
   check: { ...STEP, version: ['number'] },
 }
 
-/** @throws {CoordinatorError} `BAD_ARGUMENTS`: this is no step of a `multi`. */
+/** @throws {CoordinatorError} `BAD_ARGUMENTS` if this is not a valid step of a `multi`. */
 export function checkStep(step: MultiStep): void {
   if (!Object.hasOwn(STEPS, step?.type))
     throw new CoordinatorError(

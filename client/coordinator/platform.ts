@@ -5,7 +5,7 @@ import type { Address } from '../../protocol/transport.ts'
 export interface LinkEvents {
   /** The link is open: from now on `write` reaches the member. */
   onConnect(): void
-  /** Delivers bytes in order, divided anywhere. */
+  /** Delivers bytes in order. Chunks may be split at any position. */
   onData(chunk: Uint8Array): void
   /** The link has ended, or could not be opened. This is the last event. */
   onClose(reason: string): void
@@ -18,12 +18,14 @@ export interface Link {
   destroy(): void
 }
 
-/** The surroundings of a session: sockets and the clock of Node.js, or the simulator's. */
+/** The environment of a session: sockets and clock, from Node.js or from the simulator. */
 export interface SessionPlatform {
   readonly timers: Timers
   /** Returns a random number from 0 to below 1. */
   random(): number
-  /** Returns a text that no other call returns, in any process. It can be part of a znode's name. */
+  /**
+   * Returns a string that is unique across all calls and processes. It is valid as part of a znode's name.
+   */
   uniqueId(): string
   dial(address: Address, events: LinkEvents): Link
   /** Called with an error that is a bug of ours, or of a callback. It must end the process. */

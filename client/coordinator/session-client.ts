@@ -34,7 +34,7 @@ const NOTHING = new Uint8Array(0)
 const encoder = new TextEncoder()
 
 /**
- * Does the same as `coordinator`, with another clock, random numbers and network. It does not need Node.js.
+ * Like `coordinator`, but with the clock, random numbers and network of `platform`. It does not need Node.js.
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read.
  */
@@ -92,7 +92,7 @@ class SessionClient implements CoordinatorClient {
     return this.#session.close()
   }
 
-  /** It is no `async` function: the answer would come a moment later, after those of later requests. */
+  /** Deliberately not `async`: its promise would settle a moment later, after those of later requests. */
   create(path: string, data: ZnodeData, options: CreateOptions = {}): Promise<string> {
     try {
       checkFields('create', options, CREATE)
@@ -111,7 +111,7 @@ class SessionClient implements CoordinatorClient {
         await this.create(part, null)
       } catch (error) {
         if (isCoordinatorError(error, 'NODE_EXISTS')) continue
-        // The server refuses before it looks whether the znode exists.
+        // The server checks permissions before existence, so NO_AUTH may be returned for a znode that exists.
         if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(part)) === null) throw error
       }
     }
@@ -151,7 +151,7 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  /** A one-shot watch, and whether the server has to know it. */
+  /** Prepares a one-shot watch. The server need not be told if a persistent watch already covers the path. */
   #watching(path: string, options: WatchOption) {
     checkFields(`reading ${path}`, options, WATCH)
     const { watch } = options
@@ -211,7 +211,7 @@ class SessionClient implements CoordinatorClient {
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
-    const callback: WatchCallback = (event) => deliver(event) // added twice, it is called twice
+    const callback: WatchCallback = (event) => deliver(event) // a wrapper, so that adding it twice calls it twice
     const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
     const atServer = isCovered() ? 'persistentRecursive' : kind
     const answered = watches.begin(kind, full)
@@ -240,11 +240,11 @@ class SessionClient implements CoordinatorClient {
   }
 
   /**
-   * Removes a watch at the server. ZooKeeper 3.8 does not know this request for such watches, and goes on
-   * sending events, which are ignored.
+   * Removes a persistent watch at the server. ZooKeeper 3.8 does not support that, and keeps sending events,
+   * which we ignore.
    */
   #forgetWatch(kind: StayingKind, path: string): void {
-    if (this.state !== 'connected') return // it is not set again
+    if (this.state !== 'connected') return // the next connection will not restore it
     const { watches } = this.#session
     const forgotten = kind === 'persistentRecursive' ? watches.leave(path) : () => {}
     const ask = (type: 'addWatch' | 'removeWatches', request: object) =>
@@ -304,7 +304,7 @@ class SessionClient implements CoordinatorClient {
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
-        // If the znode was created in between, its watch is set already. A second one would be the same.
+        // If the znode was created in between, loop and read it. Setting the same watch again is harmless.
         if ((await this.exists(path, { watch })) === null) return null
       }
     }
@@ -384,7 +384,8 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
 }
 
 /**
- * Checks that a version fits into the 32 bits of the protocol. Cut to them, 2^32 - 1 would mean any version.
+ * Checks that a version fits into the protocol's signed 32 bits. If truncated, 2^32 - 1 would become -1,
+ * which means any version.
  */
 function int32(version: number): number {
   if ((version | 0) === version) return version

@@ -37,7 +37,7 @@ interface Exchange {
 }
 
 const NO_PASSWORD = new Uint8Array(16)
-/** Longest `setWatches`, as in other clients. */
+/** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
 const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
 const EXCHANGES_MAX = 100_000
@@ -80,7 +80,7 @@ export class CoordinatorSession {
     this.#askedTimeoutMs = options.sessionTimeoutMs
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
-    // Clients begin with different members, which spreads them.
+    // Start with a random member, which spreads the clients over the ensemble.
     this.#nextAddress = Math.floor(this.#platform.random() * options.addresses.length)
     this.#dial()
   }
@@ -99,7 +99,8 @@ export class CoordinatorSession {
   }
 
   /**
-   * Sends a request, or keeps it until a member answers. It fails after every member has been tried in vain.
+   * Sends a request, or queues it until a connection opens. A queued request fails after every member has
+   * been tried without success.
    *
    * @param onError - may turn an error of the server into a result. It is called in the order of replies,
    * like `onResult`.
@@ -132,7 +133,7 @@ export class CoordinatorSession {
     })
   }
 
-  /** Shows an identity on this connection and on all later ones. */
+  /** Authenticates on this connection and on all later ones. */
   addAuth(scheme: string, auth: Uint8Array): Promise<void> {
     if (this.#state === 'closed')
       return Promise.reject(new CoordinatorError('CLOSED', `addAuth ${scheme}: the client was closed`))
@@ -213,8 +214,8 @@ export class CoordinatorSession {
         password: this.#password,
         readOnly: false,
       },
-      // Show identities at once: if unauthenticated clients fill all connection slots, the member only answers the cluster's
-      // own processes.
+      // Authenticate at once. If other clients fill all connection slots, the member answers only connections
+      // that authenticate as processes of the cluster.
       introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
       events: {
         onOpen: (response) => this.#onOpen(response),
@@ -226,9 +227,9 @@ export class CoordinatorSession {
   }
 
   /**
-   * Time for opening a connection. Every member is tried within one session timeout. But the ensemble has
-   * to write to open a session, which may take longer in a slow network. So the time doubles after each round
-   * in vain, up to the whole timeout.
+   * Timeout for opening a connection. At first it is short enough to try every member within one session
+   * timeout. But opening a session needs a write by the ensemble, which may take longer on a slow network. So
+   * the timeout doubles after each failed round, up to the whole session timeout.
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses.length
@@ -249,7 +250,7 @@ export class CoordinatorSession {
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
     for (const request of this.#auths.rest()) this.#connection?.send(encodeRequest(XIDS.auth, request))
-    // Set watches first: no later answer may show a change that its watch has not reported.
+    // Restore the watches first. No reply may reflect a change before its watch has fired.
     for (const portion of this.watches.portions(SET_WATCHES_BYTES_MAX)) this.#setWatches(portion)
     const waiting = this.#waiting
     this.#waiting = []
@@ -259,7 +260,7 @@ export class CoordinatorSession {
 
   // Rule: watches-lost-on-the-way
   #setWatches(portion: WatchPortion): void {
-    // Use the older request whenever it is enough: ZooKeeper only has the other one since 3.6.
+    // Use `setWatches` unless there are persistent watches. ZooKeeper has `setWatches2` only since 3.6.
     const stays = portion.persistent.length + portion.persistentRecursive.length > 0
     const type = stays ? 'setWatches2' : 'setWatches'
     const request = { type, relativeZxid: this.#lastZxid, ...portion } as const
@@ -267,8 +268,8 @@ export class CoordinatorSession {
   }
 
   /**
-   * Sets watches of this path at the server, because they relied on one that is gone. The server then reports
-   * what they have missed.
+   * Registers this path's watches at the server, because the persistent watch that covered them was removed.
+   * The server then reports the changes that they have missed.
    */
   watchAgain(path: string): void {
     const portion = this.#isOpen ? this.watches.portionOf(path) : null
@@ -288,7 +289,7 @@ export class CoordinatorSession {
     if (this.#state === 'closed' || this.#state === 'expired') return
     if (wasOpen) this.#setState('disconnected')
     this.#failures += 1
-    // Try each member once without waiting. Then all are down, and waiting requests should fail.
+    // Try each member once without a pause. If all of them fail, fail the queued requests and back off.
     const rounds = Math.floor(this.#failures / this.#addresses.length)
     const roundEnds = this.#failures % this.#addresses.length === 0
     if (roundEnds) this.#failWaiting(reason)
@@ -341,7 +342,7 @@ export class CoordinatorSession {
       // Give up early enough to find another member before the session expires.
       connection.close(`silent for ${Math.round(nowMs - connection.receivedAtMs)} ms`)
     } else if (nowMs - connection.sentAtMs >= this.#timeoutMs / 4) {
-      // There is a tick each twelfth of the timeout, so that pings are never more than a third of it apart.
+      // This runs every twelfth of the timeout, so pings are at most a third of the timeout apart.
       connection.send(encodeRequest(XIDS.ping, { type: 'ping' }))
     }
   }

@@ -3,16 +3,18 @@ import type { WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import type { WatchCallback, WatchEvent } from './api.ts'
 
 /**
- * One-shot watches. `exist` are those on missing znodes, which the server treats differently when they are
- * set again.
+ * Kinds of one-shot watches. An `exist` watch is on a missing znode; the server treats it differently when
+ * watches are restored.
  */
 export type WatchKind = 'data' | 'exist' | 'child'
-/** Persistent watches: of a znode and the list of its children, or of a znode and all below it. */
+/**
+ * Kinds of persistent watches: on a znode and its list of children, or on a znode and everything below it.
+ */
 export type StayingKind = 'persistent' | 'persistentRecursive'
 type Table = Map<string, Set<WatchCallback>>
 
 const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as const
-/** The content of one `setWatches2`. Without the last two kinds it fits into a `setWatches`. */
+/** The content of one `setWatches2` request. Without persistent watches, `setWatches` is enough. */
 export type WatchPortion = Record<WatchKind | StayingKind, string[]>
 
 const TYPE_NAMES: Record<number, WatchEvent['type']> = {
@@ -33,16 +35,16 @@ const FIRED_BY: Record<WatchEvent['type'], readonly WatchKind[]> = {
  * path, and set again at the next member.
  *
  * Apache ZooKeeper (3.8) keeps one mode for each path of a connection: an ordinary watch replaces a
- * persistent one, and a recursive one replaces all others. Our own server keeps them apart. To get the same
- * events from both, a path with a persistent watch has no other watch at the server, and the others are
- * called from its events. A recursive watch does not report changes of a list of children; they follow from
- * creations and deletions.
+ * persistent one, and a recursive one replaces all others. Our own server keeps all modes. To get the same
+ * events from both, a path with a persistent watch has no other watch at the server, and the client fires the
+ * path's other watches from that watch's events. A recursive watch does not report changes of a list of
+ * children; the client derives them from creations and deletions.
  */
 export class WatchTable {
   readonly #chroot: string
   /** Persistent watches that the server has not confirmed yet. */
   readonly #coming = new Set<{ readonly kind: StayingKind; readonly path: string }>()
-  /** Paths with a recursive watch that is no longer needed, until the server has forgotten it. */
+  /** Paths whose recursive watch is being removed, until the server confirms the removal. */
   readonly #leaving = new Set<string>()
   readonly #tables: Record<WatchKind | StayingKind, Table> = {
     data: new Map(),
@@ -63,17 +65,16 @@ export class WatchTable {
     else table.set(path, new Set([callback]))
   }
 
-  /** Begins to set a persistent watch. @returns a function to call at the answer. */
+  /**
+   * Records that a persistent watch is being set. Returns a function to call when the server has answered.
+   */
   begin(kind: StayingKind, path: string): () => void {
     const coming = { kind, path }
     this.#coming.add(coming)
     return () => this.#coming.delete(coming)
   }
 
-  /**
-   * Whether the server reports all changes of this znode already, or will after the answer to an earlier
-   * request.
-   */
+  /** Whether a persistent watch, confirmed or still being set, already reports all changes of this znode. */
   isCovered(path: string, by: readonly StayingKind[] = ['persistent', 'persistentRecursive']): boolean {
     if (by.some((kind) => this.#tables[kind].has(path))) return true
     for (const coming of this.#coming) if (coming.path === path && by.includes(coming.kind)) return true
@@ -112,7 +113,8 @@ export class WatchTable {
   }
 
   /**
-   * @param staying - whether to call persistent watches, too. If not, they have derived the event already.
+   * @param staying - whether to call persistent watches too. False if this event was already derived for
+   * them.
    */
   #tell(type: WatchEvent['type'], at: string, staying: boolean): void {
     const callbacks = new Set<WatchCallback>()
@@ -141,7 +143,7 @@ export class WatchTable {
 
   /** All watches, in portions that fit into a packet. */
   portions(bytesMax: number): WatchPortion[] {
-    const portions: WatchPortion[] = [] // persistent ones last: Apache ZooKeeper keeps the last
+    const portions: WatchPortion[] = [] // persistent watches go last: Apache ZooKeeper keeps the last mode
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {
@@ -156,7 +158,7 @@ export class WatchTable {
     return portions
   }
 
-  /** The watches of one path; null: there are none. */
+  /** Returns the watches of one path, or null if there are none. */
   portionOf(path: string): WatchPortion | null {
     const portion = emptyPortion()
     const kinds = KINDS.filter((kind) => this.#tables[kind].has(path))

@@ -9,25 +9,27 @@ import {
 } from '../../protocol/ids.ts'
 
 /**
- * Everything that this client remembers of one chain. Its session makes a write that is tried twice happen
- * once (ARCHITECTURE §3.2, trap 13). The newest seq that it has seen keeps weak reads from going back in time
- * (ARCHITECTURE §3.3).
+ * This client's state for one chain. The session ensures that a retried write is applied only once
+ * (ARCHITECTURE §3.2, trap 13). The newest seq that the client has seen keeps weak reads from returning an
+ * older state (ARCHITECTURE §3.3).
  */
 export class ChainSession<Request> {
   /**
-   * The first write opens a session, and the first one after a session has expired opens another. Null: none
-   * is open.
+   * The id of the open session, or null. A write opens a session if there is none, or if the last one has
+   * expired.
    */
   id: SessionId | null = null
-  /** False if we may write nothing at this chain. Transactions that only read go without a session then. */
+  /**
+   * False if our user may not write to this chain. Read-only transactions are then sent without a session.
+   */
   mayOpen = true
-  /** The request that opens the session; null if there is none under way. */
+  /** The pending request that opens the session, or null. */
   opening: Request | null = null
   /** Writes that wait for the session, or for room in its window, in the order of their submission. */
   readonly queue: Request[] = []
   readonly #windowMax: number
   #next = 1
-  /** Every number below has been answered. */
+  /** Every request number below this one has been answered. */
   #answeredBelow = 1
   /** Answered numbers above the lowest unanswered one. */
   readonly #answered = new Set<number>()
@@ -51,7 +53,8 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Whether a request with this number is about to fill the window with later ones that have been answered.
+   * Whether this unanswered request is about to block the session's window, because many later requests have
+   * been answered.
    */
   isHeldUpBy(requestNumber: RequestNumber): boolean {
     return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
@@ -61,7 +64,10 @@ export class ChainSession<Request> {
     return asRequestNumber(this.#next++)
   }
 
-  /** Returns the present identity of a write. A retry has the same number, and a newer `answeredBelow`. */
+  /**
+   * Returns the identity to send with a write. A retry has the same request number, but may have a newer
+   * `answeredBelow`.
+   */
   identity(
     session: SessionId,
     requestNumber: RequestNumber,
@@ -94,8 +100,8 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Stops insisting on an uncommitted entry after a weak read got no answer. The entry may have vanished with
-   * its head (trap 19), and then no replica may reach its seq for long.
+   * Stops requiring an uncommitted seq, after a weak read has timed out. That entry may have been lost when
+   * its head failed (trap 19). Then it could be a long time until any replica reaches that seq.
    */
   forgetUncommitted(): void {
     this.#seenUncommitted = NO_SEQ

@@ -1,9 +1,9 @@
 /**
- * Strong reads that this client answers by itself (ARCHITECTURE §3.3). A replica that answers a read can
- * delegate the key for a while. No write of the key commits until that time ends or the client returns the
- * delegation. So what the client keeps is the newest committed value, and the read is linearizable.
+ * The client's cache for strong reads (ARCHITECTURE §3.3). A replica that answers a read can grant a
+ * delegation, which is a short lease on the key. No write of the key commits until the delegation expires or
+ * the client returns it. So the cached value is the newest committed one, and a cached read is linearizable.
  *
- * The client counts the time from the moment when it sent the read, and subtracts a tenth (`DRIFT_BOUND`),
+ * The client counts the delegation's time from when it sent the read, and subtracts a tenth (`DRIFT_BOUND`),
  * because its clock may be slow. The replica counts the whole time, from a later moment.
  */
 import type { ServerMessage } from '../../protocol/client-messages.ts'
@@ -15,7 +15,9 @@ import type { ClientOutbox, Operation, OperationResult } from './events.ts'
 import type { CachedRead, DelegationTime } from './read-cache.ts'
 import type { ClientState, Request } from './state.ts'
 
-/** Returns the key of a read that may be answered by a delegation; null if it may not. */
+/**
+ * Returns the key if this is a strong read of one key, which a delegation may answer. Otherwise returns null.
+ */
 function keyToDelegate(operation: Operation): Key | null {
   if (operation.type !== 'read' || operation.consistency.type !== 'strong') return null
   const { command } = operation
@@ -26,7 +28,7 @@ function keyToDelegate(operation: Operation): Key | null {
 export const wantsDelegation = ({ cache, routing }: ClientState, operation: Operation): boolean =>
   cache !== null && routing.delegates && keyToDelegate(operation) !== null
 
-/** Answers a read by itself if it may. @returns false if the operation must be sent. */
+/** Answers a read from the cache if possible. Returns false if the operation must be sent to a server. */
 export function answerAlone(state: ClientState, operation: Operation, out: ClientOutbox): boolean {
   const { cache } = state
   if (cache === null) return false
@@ -41,7 +43,7 @@ export function answerAlone(state: ClientState, operation: Operation, out: Clien
   return result !== null
 }
 
-/** Returns the answer to a strong read of one key; null if a replica must be asked. */
+/** Returns the cached answer to a strong read of one key, or null if a replica must be asked. */
 export function cachedAnswer(
   state: ClientState,
   key: Key,
@@ -55,15 +57,18 @@ export function cachedAnswer(
   return cache.copyOf(read.result)
 }
 
-/** A delegation in use is prolonged once it lasts no longer than this. The others end by themselves. */
+/** A delegation that is in use is renewed when less than this time is left. Unused delegations expire. */
 const REFRESH_BELOW_MS = 600
 const REFRESH_AGAIN_MS = 200
 
-/** Reads a key once more, because each delegation prolongs all others of its replica. */
+/**
+ * Renews a replica's delegations by reading one key again. Each new delegation extends all others from the
+ * same replica.
+ */
 function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
   const { server, chain } = time
   if (time.refresh !== null && nowMs - time.refresh.sentAtMs < REFRESH_AGAIN_MS) return
-  if (state.delegations.get(nameOf(server, chain)) !== time) return // it is no longer prolonged
+  if (state.delegations.get(nameOf(server, chain)) !== time) return // this delegation can no longer be extended
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const
@@ -72,7 +77,7 @@ function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Mill
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
 
-/** Takes the answer to `refresh`. */
+/** Handles the reply to `refresh`. */
 export function onRefreshed(state: ClientState, from: string, call: number, result: OperationResult): void {
   const time = [...state.delegations.values()].find((one) => one.refresh?.call === call)
   if (time?.refresh == null || time.server !== from) return
@@ -81,7 +86,7 @@ export function onRefreshed(state: ClientState, from: string, call: number, resu
   prolong(state, time, { sentAtMs, result })
 }
 
-/** Keeps the answer to a read if it came with a delegation. */
+/** Caches the answer to a read if it came with a delegation. */
 export function keepDelegated(
   state: ClientState,
   { request, call, from }: { readonly request: Request; readonly call: number; readonly from: string },
@@ -92,7 +97,7 @@ export function keepDelegated(
   const key = keyToDelegate(operation)
   if (result.type !== 'values' || result.delegation === undefined) return
   if (state.cache === null || key === null || chain === null) return
-  // Only the latest try has left the time of its sending.
+  // We know the send time only for the latest attempt, so a delegation for an earlier attempt is returned.
   const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
   if (time === null) return out.send(from, { type: 'returned', call, chain, key })
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
@@ -101,11 +106,11 @@ export function keepDelegated(
 }
 
 /**
- * Moves the end of all that this replica has delegated. What has ended already cannot come back. If a
- * `recall` was lost, a write may have committed that this client does not know of, so nothing older is
- * prolonged. In both cases, the new delegation gets a `DelegationTime` of its own.
+ * Extends all delegations from this replica to the expiry of the new one. Older delegations are not extended
+ * if they have already expired. Nor are they extended if a `recall` was lost, because a write may have
+ * committed without our knowledge. In both cases the new delegation gets its own `DelegationTime`.
  *
- * @returns the end; null: the answer delegates nothing, or came too late.
+ * @returns the expiry, or null if the answer has no delegation or came too late.
  */
 function prolong(
   state: ClientState,
@@ -129,7 +134,10 @@ function prolong(
   return time
 }
 
-/** Returns a delegation for which a write waits. It may have ended, or made room for another one. */
+/**
+ * Handles a recall: returns a delegation for which a write waits. We reply even if the delegation has expired
+ * or its key was evicted.
+ */
 export function onRecall(
   state: ClientState,
   from: string,
@@ -143,12 +151,12 @@ export function onRecall(
   out.send(from, { type: 'returned', call, chain, key })
 }
 
-/** Returns everything, because this client ends and no write should wait for it. */
+/** Returns all delegations, so that no write has to wait for this client. */
 export function returnAll(state: ClientState, out: ClientOutbox): void {
   for (const [key, read] of state.cache?.takeAll() ?? []) giveBack(state, key, read, out)
 }
 
-/** Tells the replica that this answer is used no more. */
+/** Returns a delegation to its replica, unless it has expired. */
 function giveBack(state: ClientState, key: Key, read: CachedRead | null, out: ClientOutbox): void {
   if (read === null || read.time.untilMs <= state.nowMs) return
   const { server, chain } = read.time

@@ -15,16 +15,17 @@ import type { Address } from '../../protocol/transport.ts'
 
 /**
  * Which replica a read goes to.
- * `spread`: round-robin; while many requests are on the way, each for 20 ms.
- * `nearest`: the one that answers fastest, of the own zone if it has any.
- * `head`: the one that takes the writes, which saves a quorum's followers their request to the leader.
- * `tail`: plain chain replication. `no-tail`: all but the tail, which then only answers version queries
- * and commits writes (CRAQ §2.3).
+ * - `spread`: round-robin. While many requests are in flight, each replica is used for 20 ms.
+ * - `nearest`: the replica that answers fastest, preferably in the client's zone.
+ * - `head`: the replica that accepts writes. With a quorum protocol, this saves a follower's request to the
+ *   leader.
+ * - `tail`: only the tail, as in plain chain replication.
+ * - `no-tail`: all but the tail, which then only answers version queries and commits writes (CRAQ §2.3).
  */
 export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
 export type ReadPolicy = (typeof READ_POLICIES)[number]
 
-/** The chain of a request: the one that has a slot, or a given one, whichever keys it has (for scans). */
+/** Where a request goes: to the chain that owns a slot, or to a named chain (for scans). */
 export type Destination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
@@ -49,7 +50,7 @@ export interface WriteOperation extends OperationBase {
   readonly destination: Destination
   readonly command: WriteCommand
   /**
-   * The write takes effect behind the earlier writes of these lanes. Absent: its lanes are the slots of its
+   * The write is applied after the earlier writes of these lanes (see `lanes.ts`). Default: the slots of its
    * keys. A caller's own lanes are numbered from `SLOT_COUNT`.
    */
   readonly lanes?: readonly number[]
@@ -64,7 +65,7 @@ export type Operation = ReadOperation | WriteOperation | StatusOperation
 
 /** Everything that can happen to the client. Times are of a monotonic clock. */
 export type ClientEvent =
-  /** Begins to look for a map. */
+  /** The client starts, and requests its first cluster map. */
   | { readonly type: 'start'; readonly nowMs: Millis }
   | { readonly type: 'submit'; readonly nowMs: Millis; readonly operation: Operation }
   | {
@@ -73,15 +74,15 @@ export type ClientEvent =
       readonly from: string
       readonly message: ServerMessage
     }
-  /** The link to this peer broke, so messages on the way may be lost. */
+  /** The link to this peer broke, so messages in flight may be lost. */
   | { readonly type: 'down'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
-  /** Time has passed. It must come every few milliseconds while anything is outstanding. */
+  /** A timer tick. It must come every few milliseconds while any request is outstanding. */
   | { readonly type: 'tick'; readonly nowMs: Millis }
-  /** Comes about once a second, also while nothing is outstanding, so that the map stays fresh. */
+  /** A timer tick about once a second, even while the client is idle, so that the map stays fresh. */
   | { readonly type: 'slow-tick'; readonly nowMs: Millis }
-  /** The clock has stood still for an unknown time, because the machine slept. */
+  /** The monotonic clock stopped for an unknown time, because the machine was suspended. */
   | { readonly type: 'slept'; readonly nowMs: Millis }
-  /** Fails everything that is outstanding. */
+  /** The client closes. All outstanding requests fail. */
   | { readonly type: 'close'; readonly nowMs: Millis }
 
 interface StatusResult {
@@ -94,12 +95,9 @@ export type OperationResult = ReadResult | ChangesResult | WriteResult | StatusR
 /** The effects that the runtime must carry out, in order. */
 export interface ClientOutbox {
   send(to: string, message: ClientMessage): void
-  /** Sets where a server can be dialled from now on; null: it is gone. */
+  /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */
   setAddress(server: ServerId, address: Address | null): void
-  /**
-   * A bootstrap peer has told the map. Its link is no longer needed, because the server behind it has a name
-   * now.
-   */
+  /** Closes the link to a bootstrap address. It has delivered the map, so we now know its server by id. */
   release(bootstrapPeer: string): void
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */
   complete(id: RequestId, result: OperationResult): void

@@ -1,12 +1,15 @@
 import type { Millis } from '../../protocol/ids.ts'
 
 interface Peer {
-  /** Smoothed over about eight answers. 0 before the first, so that a new replica is asked soon. */
+  /**
+   * Moving average over about eight answers. It is 0 before the first answer, so that a new replica is tried
+   * soon.
+   */
   latencyMs: number
   suspectUntilMs: number
 }
 
-/** Notes how fast each peer answers, and whether it has answered lately. */
+/** Tracks each peer's latency, and which peers have failed recently. */
 export class Health {
   readonly #suspectMs: number
   readonly #peers = new Map<string, Peer>()
@@ -28,7 +31,7 @@ export class Health {
     return (this.#peers.get(peer)?.suspectUntilMs ?? 0) > this.#nowMs
   }
 
-  /** Prefers other peers for a while, because this one broke its connection or left a try unanswered. */
+  /** Avoids this peer for a while, because its connection broke or a request to it timed out. */
   suspect(peer: string): void {
     this.#peer(peer).suspectUntilMs = this.#nowMs + this.#suspectMs
   }
@@ -40,7 +43,7 @@ export class Health {
     peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + (latencyMs - peer.latencyMs) / 8
   }
 
-  /** Notes that the peer is there, whatever it said. */
+  /** Records that the peer is alive, because it sent some reply. */
   heard(peer: string): void {
     const found = this.#peers.get(peer)
     if (found !== undefined) found.suspectUntilMs = 0

@@ -1,7 +1,7 @@
 /**
- * A lane is a queue of unfinished writes that must take effect in the order of their calls (PROTOCOL, "The
- * order of writes"). Each slot is a lane, unless the caller names others. A write with keys in several slots
- * stands in several lanes.
+ * A lane is a queue of unfinished writes that must be applied in the order of their calls (PROTOCOL, "The
+ * order of writes"). Each slot is a lane, unless the caller chooses other lanes. A write with keys in several
+ * slots is in several lanes.
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
@@ -12,20 +12,23 @@ import type { WriteOperation } from './events.ts'
 export interface LanePosition<Write> {
   readonly lane: number
   readonly write: Write
-  /** The unfinished write right before this one; null: there is none. */
+  /** The unfinished write just before this one in the lane, or null. */
   previous: LanePosition<Write> | null
   next: LanePosition<Write> | null
 }
 
 export class Lanes<Write> {
-  /** The newest write of each slot. An array is faster than a map, and each write needs it twice. */
+  /**
+   * The newest write of each slot. This is an array because every write accesses it twice, and a map is
+   * slower.
+   */
   readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
-  /** The newest write of each other lane that is not empty. */
+  /** The newest write of each caller-defined lane that is not empty. */
   readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
   /**
-   * Puts a write at the end of its lanes. They go by slots and not by keys, because a script may also write
-   * keys of its slots that it does not name.
+   * Appends a write to its lanes. Lanes are per slot, not per key, because a script may also write undeclared
+   * keys of its slots.
    */
   join({ lanes, command, destination }: WriteOperation, write: Write): LanePosition<Write>[] {
     if (lanes === undefined && 'key' in command && destination.type === 'slot')
@@ -43,7 +46,7 @@ export class Lanes<Write> {
     return position
   }
 
-  /** Removes a write that has ended. The write behind it follows the one before it from now on. */
+  /** Removes a finished write from one lane, and links its two neighbours. */
   leave({ lane, previous, next }: LanePosition<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous

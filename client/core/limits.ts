@@ -1,24 +1,25 @@
 /** All bounds and waiting times of the client's core, in milliseconds and bytes. */
 export interface ClientLimits {
-  /** Requests that may wait for an answer. More fail with OVERLOADED. */
+  /** Maximum number of requests that wait for an answer. Further requests fail with OVERLOADED. */
   readonly outstandingMax: number
   /**
-   * Size of their keys and values. It is below the bound of a link's queue, so this client breaks no link.
+   * Maximum total size of the keys and values of outstanding requests. It is below the limit of a link's
+   * queue, so this client cannot overflow a link.
    */
   readonly outstandingBytesMax: number
-  /** A try without an answer is repeated elsewhere after this long. */
+  /** An attempt that gets no answer for this long is retried, at another server if possible. */
   readonly tryTimeoutMs: number
   readonly backoffFirstMs: number
   readonly backoffMaxMs: number
-  /** A server that broke its connection or left a try unanswered is avoided for this long. */
+  /** A server is avoided for this long after its connection broke or a request to it timed out. */
   readonly suspectMs: number
   /** Shortest time between two requests for a map. */
   readonly mapPauseMs: number
-  /** A map of this age is asked for again, so that reads reach replicas that have joined. */
+  /** The map is refreshed when it is this old, so that reads also reach new replicas. */
   readonly mapAgeMaxMs: number
   /**
-   * Request numbers that a session may use above its lowest unanswered one. The head remembers a result for
-   * each.
+   * How many request numbers a session may use above its lowest unanswered one. The head remembers a result
+   * for each of them.
    */
   readonly sessionWindowMax: number
 }

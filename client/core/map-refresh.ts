@@ -1,29 +1,31 @@
 /**
- * Keeps the cluster map fresh: every redirect brings one, and the client asks when that is not enough, and
- * now and then. The server that was asked last sends its map again when a server is added.
+ * Keeps the cluster map fresh. Every redirect carries a map. The client also requests one when that is not
+ * enough, and periodically. The server that was asked last pushes a new map when a server is added.
  */
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { ClientOutbox } from './events.ts'
 import type { ClientState } from './state.ts'
 
-/** Asks for a newer map, unless a server is being asked already or a map has just come. */
+/** Requests a newer map, unless a request is pending or a map has just arrived. */
 export function wantMap(state: ClientState, out: ClientOutbox): void {
   state.mapWanted = true
   askForMap(state, out)
 }
 
 /**
- * A dial fails within this time. An idle client waits for that before it asks the next server: dials that
- * overlap would keep its process from exiting.
+ * A dial to a dead server fails within this time. An idle client waits that long before it asks the next
+ * server, because overlapping dials would keep its process from exiting.
  */
 const IDLE_TRY_MS = 3_000
 
-/** Keeps the map of an idle client fresh, and keeps a link to a server that will tell of new ones. */
+/**
+ * Keeps the map of an idle client fresh, and keeps a link open to a server that will announce new servers.
+ */
 export function renewMap(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
   if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_TRY_MS)) return
-  // Nobody answers, or nobody accepts our password. That is no reason to ask every second for ever.
+  // If no server answers or accepts our password, slow down instead of asking every second for ever.
   const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
   if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
   if (state.mapFrom === null || nowMs - state.mapAtMs > limits.mapAgeMaxMs) state.mapWanted = true
@@ -50,8 +52,8 @@ function giveUpRefresh(state: ClientState): void {
 }
 
 /**
- * Chooses the next server to ask: first those that seem well, then also the ones named at the start. Such a
- * name may stand for a new server by now.
+ * Chooses the next server to ask for a map: first the healthy servers, then also the bootstrap addresses. A
+ * bootstrap address may lead to a new server by now.
  */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
@@ -82,7 +84,7 @@ export function mapArrived(state: ClientState, out: ClientOutbox): void {
   state.refresh = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
-  // The link to a peer that is only known by its address is closed below.
+  // A bootstrap peer does not count as `mapFrom`, because its link is closed below.
   state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may know no chain yet.

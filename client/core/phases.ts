@@ -1,41 +1,42 @@
 /**
- * Where a request stands between its submission and its end, and what each event does to it. Together with
- * `mayHaveHappened` this answers whether a write can happen twice:
+ * The phases of a request, and what each event does in each phase. Together with `mayHaveHappened`, this
+ * table shows that a write cannot be applied twice:
  *
- * 1. A write is tried again only by `send`, `retry` and `retry-if-harmless`.
- * 2. `send` and `retry` follow a try that did not take effect, or none, or repeat a write under its identity.
- * 3. After a try whose effect nobody knows, only `retry-if-harmless` is left. It repeats a write only under
- *    its identity (session and request number), by which the head recognises it and gives the first answer
- *    again (trap 13).
+ * 1. A write is sent again only by `send`, `retry` and `retry-if-harmless`.
+ * 2. `send` and `retry` are used before the first attempt, after an attempt that had no effect, or to repeat
+ *    a write under its identity.
+ * 3. After an attempt with an unknown outcome, only `retry-if-harmless` is used. It repeats a write only
+ *    under its identity (session and request number). The head recognises the identity and repeats its first
+ *    answer (trap 13).
  */
 export type Phase =
-  /** It waits for its chain's session, or for room in the session's window. */
+  /** The write waits for its chain's session, or for room in the session's window. */
   | 'queued'
-  /** It waits for an earlier write of one of its lanes (`write-order.ts`). */
+  /** The write waits for an earlier write in one of its lanes (`write-order.ts`). */
   | 'held'
-  /** A try is under way, and may still be answered. */
+  /** An attempt has been sent, and may still be answered. */
   | 'in-flight'
-  /** It waits for a pause to end, or for a newer configuration of its chain. */
+  /** The request waits for its backoff to end, or for a newer configuration of its chain. */
   | 'backing-off'
 
 type PhaseEvent =
-  /** The server has refused the try under way, which did not take effect and never will. */
+  /** The server has refused the current attempt. That attempt had no effect and never will. */
   | 'refused'
-  /** The try under way has failed, and nobody can tell whether it took effect. */
+  /** The current attempt has failed, and its outcome is unknown. */
   | 'lost'
   /** The map names a newer configuration of the request's chain. */
   | 'newer-map'
-  /** The time is over that the request may spend in this phase. */
+  /** The request's timeout for this phase has expired. */
   | 'woken'
 
 type Next =
   | 'stay'
-  /** Send it to the server that the newest map names. */
+  /** Send the request to the server that the newest map names. */
   | 'send'
-  /** Send it to another server at once if there is one to ask, else after a pause. */
+  /** Send the request to another server at once if there is one, otherwise after a backoff. */
   | 'retry'
   /**
-   * Retry if a second try cannot do harm. Otherwise the request fails, and a write's outcome stays open.
+   * Retry if a second attempt is harmless. Otherwise the request fails, and a write's outcome is indefinite.
    */
   | 'retry-if-harmless'
 

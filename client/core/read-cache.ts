@@ -1,48 +1,48 @@
 import type { ReadResult } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 
-/** How much a client keeps of what it has read. */
+/** Size limits of the client's read cache. */
 export interface CacheLimits {
   readonly keysMax: number
   readonly bytesMax: number
 }
 
-/** The limits of a client that was told none. */
+/** The default limits of the cache. */
 export const CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 * 1024 }
 
 type ValueResult = Extract<ReadResult, { type: 'values' }>
 
-/** All delegations of one replica end at one time, which each further delegation moves on. */
+/** The common expiry time of all delegations from one replica. Each new delegation extends it. */
 export interface DelegationTime {
   readonly server: string
   readonly chain: ChainId
   untilMs: number
   /** How many delegations the replica has asked this client to return. */
   recalls: number
-  /** The read that was sent to prolong it; null: none is under way. */
+  /** The pending read that renews the delegations, or null. */
   refresh: { readonly call: number; readonly sentAtMs: number } | null
 }
 
-/** An answer that this client may repeat, and the delegation that allows it. */
+/** A cached answer, and the delegation that keeps it valid. */
 export interface CachedRead {
   readonly result: ValueResult
   readonly time: DelegationTime
   /** The call whose reply brought the delegation, and when it was sent. */
   readonly call: number
   readonly sentAtMs: number
-  /** When its key expires, on the clock of this client; infinite: never. */
+  /** When the key itself expires, by this client's clock. Infinity if it never does. */
   readonly keyUntilMs: number
 }
 
 /**
- * A key is read again after this long, however often it is used. The user may have lost the right to read it,
- * and only a replica knows.
+ * A cached key is read from a replica again after this long, however often it is used. The user may have lost
+ * permission to read it, and only a replica can check that.
  */
 const KEPT_MS_MAX = 5_000
 /** Size of an entry without its key and value. */
 const ENTRY_BYTES = 256
 
-/** Answers that a client may repeat by itself. If there are too many, the least recently used one goes. */
+/** The cache of delegated reads. When it is full, the least recently used entry is evicted. */
 export class ReadCache {
   readonly #limits: CacheLimits
   /** The least recently used key comes first. */
@@ -51,7 +51,7 @@ export class ReadCache {
   #slab = new Uint8Array(SLAB_BYTES)
   #slabUsed = 0
 
-  /** @throws {RangeError} a limit is no positive number. */
+  /** @throws {RangeError} if a limit is not a positive number. */
   constructor(limits: CacheLimits) {
     if (!(limits.keysMax > 0 && limits.bytesMax > 0))
       throw new RangeError('cache: keysMax and bytesMax must be positive')
@@ -72,8 +72,8 @@ export class ReadCache {
   }
 
   /**
-   * Copies an answer. The application may change the bytes that it gets, and those of a reply are a small
-   * part of a large buffer, which they would keep in memory.
+   * Copies an answer, for two reasons. The application may modify the bytes that it gets. And a reply's bytes
+   * are a view of a large buffer, which the cache would keep in memory.
    */
   copyOf({ values, at }: ValueResult): ValueResult {
     const found = values[0] ?? null
@@ -93,7 +93,7 @@ export class ReadCache {
     return this.#slab.subarray(start, this.#slabUsed)
   }
 
-  /** Keeps an answer in place of an older one of the same key. @returns those that had to make room. */
+  /** Caches an answer, replacing any older one for the key. Returns the entries that were evicted. */
   keep(key: Key, read: CachedRead): (readonly [Key, CachedRead])[] {
     this.take(key)
     this.#reads.set(key, { ...read, result: this.copyOf(read.result) })
@@ -128,6 +128,9 @@ export class ReadCache {
 const bytesOf = (key: Key, { result }: CachedRead): number =>
   ENTRY_BYTES + key.length + (result.values[0]?.value.length ?? 0)
 
-/** Small values are copied into pieces of this size. A buffer for each would take most of the time. */
+/**
+ * Small values are copied into shared buffers of this size. Allocating a buffer per value would take most of
+ * a read's time.
+ */
 const SLAB_BYTES = 8 * 1024
 const SMALL_BYTES = 1024

@@ -12,25 +12,24 @@ import type { Health } from './health.ts'
 interface ChainRoute {
   readonly config: ChainConfig
   readonly head: ServerId | null
-  /** Servers that may answer a read, by policy. Empty only if nobody serves. */
+  /** The servers that may answer a read, for each policy. Empty only if no replica is serving. */
   readonly readers: Readonly<Record<ReadPolicy, readonly ServerId[]>>
 }
 
 type SetAddress = (server: ServerId, address: Address | null) => void
 
-/** How often `nearest` measures another replica than the fastest one. */
+/** The fraction of reads that `nearest` sends round-robin, to measure the latency of the other replicas. */
 const EXPLORE = 1 / 64
 
 /**
- * A client with this many requests on the way reads from one replica for `STAY_MS`, and then from the next.
- * If it split each batch over all replicas, every one of them would be woken for a few reads.
+ * A client with this many requests in flight reads from one replica for `STAY_MS`, and then from the next. If
+ * it split each batch over all replicas, each replica would wake up for only a few reads.
  */
 const STAY_OUTSTANDING_MIN = 16
 const STAY_MS = 20
 
 /**
- * Knows the newest configuration of every chain and the addresses of its servers, and so where a request
- * goes.
+ * Decides where a request goes. It holds the newest configuration of every chain, and the servers' addresses.
  */
 export class Routing {
   readonly #zone: string | null
@@ -41,14 +40,17 @@ export class Routing {
   #cursor: number
   #movedOnAtMs = Number.NEGATIVE_INFINITY
   #stays = false
-  /** The cluster of the first map, unless it was given. Maps of other clusters are ignored. */
+  /**
+   * The id of our cluster: the configured one, or else that of the first map. Maps of other clusters are
+   * ignored.
+   */
   clusterId: string | null
   /** The members that answer strong reads in this cluster, whatever policy a client has. */
   #readers: Readers = 'any'
   /** Whether the replicas of this cluster delegate reads to clients. */
   delegates = false
 
-  /** @param zone - the client's own failure domain, for `nearest`; null: it does not matter. */
+  /** @param zone - the client's own failure domain, for `nearest`, or null for no preference. */
   constructor(options: { zone: string | null; rng: Rng; clusterId: string | null }) {
     this.clusterId = options.clusterId
     this.#zone = options.zone
@@ -85,7 +87,7 @@ export class Routing {
     return route === undefined ? 0 : lastMoveOf(route.config)
   }
 
-  /** Returns the version after which a removed chain has no changes; null: the chain was not removed. */
+  /** Returns the last seq at which a removed chain may have changes, or null if the chain was not removed. */
   endOf(chain: ChainId | null): number | null {
     const config = chain === null ? undefined : this.#chains.get(chain)?.config
     return config?.removed ? (config.givenUpTo ?? 0) : null
@@ -96,8 +98,8 @@ export class Routing {
   }
 
   /**
-   * Takes over what is newer in a map. A map may know one chain better and another worse, because servers
-   * hear of configurations at different times.
+   * Adopts the newer parts of a map. A map may be newer for one chain and older for another, because servers
+   * learn of configurations at different times.
    *
    * @returns the chains that have a newer configuration now.
    */
@@ -144,7 +146,7 @@ export class Routing {
 
   #routeOf(config: ChainConfig): ChainRoute {
     const servers = config.members.filter((member) => member.serving && !member.leaving).map((m) => m.server)
-    // Ask a member that is leaving only if nobody else serves.
+    // Use a member that is leaving only if no other member is serving.
     const serving =
       servers.length > 0 ? servers : config.members.filter((m) => m.serving).map((m) => m.server)
     const spread = this.#whoReads(serving)
@@ -170,8 +172,8 @@ export class Routing {
 
   #fillSlots(): void {
     this.#slots.fill(null)
-    // Sort by epoch, so that if two chains claim a slot, the one that was configured later has it. Maps never
-    // say so: they show both chains of a move as they were before it, or both as they are after it.
+    // Sort by epoch, so that if two chains claim a slot, the chain with the higher epoch gets it. One map
+    // never has such a conflict: it shows both chains of a move as before the move, or both as after it.
     const routes = [...this.#chains.values()].sort((a, b) => a.config.epoch - b.config.epoch)
     for (const { config } of routes) {
       for (const [first, last] of config.slots) this.#slots.fill(config.chain, first, last + 1)
@@ -196,8 +198,7 @@ export class Routing {
         ? this.#fastest(candidates, health, avoid)
         : this.#roundRobin(candidates, health, avoid)
     if (first !== null) return first
-    // A policy narrows the choice while all is well. It is no reason to fail a read that another replica
-    // could answer.
+    // None of the policy's replicas is healthy. Fall back to other replicas rather than fail the read.
     const others = policy === 'tail' ? candidates : route.readers.spread
     return (
       this.#roundRobin(others, health, avoid) ??

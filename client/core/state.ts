@@ -18,45 +18,45 @@ import type { Phase } from './phases.ts'
 import { type CacheLimits, type DelegationTime, ReadCache } from './read-cache.ts'
 import { Routing } from './routing.ts'
 
-/** An operation on its way, from its submission to its end. */
+/** The state of one operation, from its submission until it completes or fails. */
 export interface Request {
   readonly operation: Operation
   phase: Phase
   deadlineMs: number
-  /** When the request has been in its phase for too long. */
+  /** When the current phase times out. */
   wakeAtMs: number
-  /** Number of the try under way; 0 in the other phases. */
+  /** The call number of the attempt in flight, or 0 in the other phases. */
   call: number
   /**
-   * Numbers of earlier tries without an answer. Each may still have taken effect, and its answer still
-   * counts.
+   * Call numbers of earlier attempts that got no answer. Each may still have been applied, and a late answer
+   * to it is accepted.
    */
   unanswered: number[] | null
-  /** Whether a try has ended in a way that does not tell whether it took effect. */
+  /** Whether an attempt has failed with an error that leaves its outcome unknown. */
   inDoubt: boolean
   /**
-   * Whether its slot has moved while nobody knows whether an earlier try took effect. Only the chain that was
-   * asked first can tell, so that one is asked, before the write goes to the new chain.
+   * Whether the write's slot has moved while the outcome of an earlier attempt is unknown. Only the old chain
+   * knows that outcome, so it is asked with a `settle` before the write goes to the new chain.
    */
   settles: boolean
-  /** Where the latest try went. */
+  /** The server of the latest attempt. */
   server: string | null
   sentAtMs: number
   chain: ChainId | null
-  /** The chain's epoch at the latest try. */
+  /** The chain's epoch at the latest attempt. */
   epoch: Epoch
-  /** How often it went to another replica at once since it last waited. */
+  /** Number of immediate retries since the last backoff. */
   hops: number
   backoffs: number
-  /** Servers that no longer keep the position to watch from. */
+  /** For a watch: the servers that no longer have the changes at its position. */
   lostAt: readonly string[]
   session: ChainSession<Request> | null
   sessionId: SessionId | null
   requestNumber: RequestNumber | null
-  /** Where a write stands in its lanes. It is empty for a request that keeps no order. */
+  /** The write's position in each of its lanes. Empty for a request that is not ordered. */
   positions: readonly LanePosition<Request>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
-  /** The session that this request opens for the client itself. Null: it is an application's request. */
+  /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
   readonly opens: ChainSession<Request> | null
 }
 
@@ -75,22 +75,22 @@ export interface ClientState {
   readonly bootstrap: readonly string[]
   readonly routing: Routing
   readonly health: Health
-  /** Servers that now belong to another cluster, as they have said. */
+  /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
   readonly sessions: Map<ChainId, ChainSession<Request>>
-  /** Requests by the number of each try that may still be answered. */
+  /** Requests, by the call number of each attempt that may still be answered. */
   readonly calls: ShortLivedMap<number, Request>
   readonly waiting: Set<Request>
   readonly lanes: Lanes<Request>
-  /** Held writes that try again at the end of this step. */
+  /** Held writes that are dispatched again at the end of this step. */
   readonly released: Request[]
-  /** Sessions whose queued writes may get numbers at the end of this step. */
+  /** Sessions whose queued writes may get request numbers at the end of this step. */
   readonly draining: ChainSession<Request>[]
-  /** Answers that this client may repeat by itself; null: it asks a replica each time. */
+  /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
   /** How long the delegations of each replica last, by its server and chain. */
   readonly delegations: Map<string, DelegationTime>
-  /** When the machine was last seen to have slept. Earlier times cannot be compared with later ones. */
+  /** When a suspension of the machine was last detected. Earlier times cannot be compared with later ones. */
   sleptAtMs: number
   nowMs: Millis
   nextCall: number
@@ -100,7 +100,7 @@ export interface ClientState {
   mapWanted: boolean
   mapNotBeforeMs: number
   mapAtMs: number
-  /** The server that gave the last map, and so will tell of new servers. Null: there is no link to one. */
+  /** The server that sent the last map, and so will announce new servers. Null if we have no link to it. */
   mapFrom: string | null
   /** Requests for a map that have failed in a row. */
   mapFailures: number
@@ -116,7 +116,7 @@ interface ClientOptions {
   readonly limits: ClientLimits
   /** The only cluster that this client may read and write. Default: that of the first map. */
   readonly clusterId?: string | undefined
-  /** Default: null, it keeps nothing. */
+  /** Limits of the read cache. Default: null, no cache. */
   readonly cache?: CacheLimits | null
 }
 
@@ -197,8 +197,8 @@ export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Requ
 }
 
 /**
- * Whether a write may have taken effect: a try is under way, was never answered, or was answered without a
- * verdict.
+ * Whether a write may have been applied: an attempt is in flight, was never answered, or failed with an
+ * unknown outcome.
  */
 export const mayHaveHappened = (request: Request): boolean =>
   request.operation.type === 'write' &&

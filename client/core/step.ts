@@ -33,7 +33,9 @@ import {
 } from './tries.ts'
 import { allBefore, hold } from './write-order.ts'
 
-/** Applies one event. Same state and event, same effects. Mutates `state` and `out`, nothing else. */
+/**
+ * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
+ */
 export function step(state: ClientState, event: ClientEvent, out: ClientOutbox): void {
   state.nowMs = event.nowMs
   state.health.setNow(event.nowMs)
@@ -142,13 +144,14 @@ function onResult(
   out: ClientOutbox,
 ): void {
   const request = state.calls.get(call)
-  // It prolongs delegations, or its deadline has passed, or another try was answered first.
+  // No request waits for this reply. It renews delegations, or its request has timed out, or another attempt
+  // was answered first.
   if (request === undefined) return onRefreshed(state, from, call, result)
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
-  // This does not answer what was asked, so it counts as no answer.
+  // Ignore a reply of the wrong kind.
   if (operation.type !== kind || (request.opens !== null && result.type !== 'written')) return
-  // A replica that waited for a change is not slow.
+  // Do not measure the latency of a `changes` request: the replica waits for a change on purpose.
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
   else state.health.heard(from)
@@ -159,7 +162,8 @@ function onResult(
 }
 
 /**
- * Remembers the newest seq that the client has seen. No later weak read may show less (ARCHITECTURE §3.3).
+ * Remembers the newest seq that the client has seen. No later weak read may return an older state
+ * (ARCHITECTURE §3.3).
  */
 function noteSeen({ session }: Request, result: Exclude<OperationResult, { type: 'status' }>): void {
   if (session === null) return
@@ -186,7 +190,7 @@ function noteSeen({ session }: Request, result: Exclude<OperationResult, { type:
   }
 }
 
-/** Takes a map. Requests that wait for a newer configuration of their chain go on at once. */
+/** Adopts a map. Requests that wait for a newer configuration of their chain are sent at once. */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const wasKnown = state.routing.known
   const newer = new Set<ChainId | null>(adoptMap(state, map, out))
@@ -206,7 +210,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   state.calls.delete(call)
   if (!isDefinite) request.inDoubt = true
   if (call !== request.call) {
-    // An earlier try did not take effect, so there is one doubt less. The latest try, or the pause, goes on.
+    // This failure is for an earlier attempt, which is no longer unanswered. The latest attempt, or the
+    // backoff, continues.
     const others = request.unanswered?.filter((other) => other !== call) ?? []
     request.unanswered = others.length > 0 ? others : null
     return
@@ -222,7 +227,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'after-backoff':
       return wait(state, request, { refresh: false }, out)
     case 'after-earlier':
-      // If all earlier writes have been sent again since this try, or have ended, nothing else will wake it.
+      // If all earlier writes were resent after this attempt, or have finished, nothing would release this
+      // write. Then resend it now.
       return allBefore(request, (earlier) => earlier.call > call)
         ? dispatch(state, request, out)
         : hold(state, request)
@@ -234,7 +240,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   }
 }
 
-/** The address now belongs to another cluster. The other servers may still be ours. */
+/** Handles a server whose address now belongs to another cluster. The other servers may still be ours. */
 function onOtherCluster(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
     return fail(state, request, failure, out)
@@ -242,8 +248,8 @@ function onOtherCluster(state: ClientState, request: Request, failure: Failure, 
 }
 
 /**
- * The chain has forgotten the session. A write goes on in a new one if none of its tries can have taken
- * effect.
+ * Handles a session that the chain has expired. The write is retried in a new session, unless one of its
+ * attempts may have been applied.
  */
 function onSessionExpired(state: ClientState, request: Request, out: ClientOutbox): void {
   const { session, sessionId } = request
@@ -257,8 +263,8 @@ function onSessionExpired(state: ClientState, request: Request, out: ClientOutbo
 }
 
 /**
- * Asks all replicas before the position counts as lost. They keep different amounts of changes: one that has
- * joined by a snapshot keeps the fewest.
+ * Tries every replica before a watch's position is reported as lost. Replicas keep different amounts of
+ * history: one that joined by a snapshot keeps the least.
  */
 function onPositionLost(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   const { chain, server } = request
@@ -271,7 +277,7 @@ function onPositionLost(state: ClientState, request: Request, failure: Failure, 
 
 const NO_ANSWER = { code: 'CONNECTION_LOST', message: 'no answer' } as const
 
-/** Tries again at once if the map names another server to ask, otherwise after a while. */
+/** Retries at once if the map names another server to ask, otherwise after a backoff. */
 function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox): void {
   const { operation, chain } = request
   if (operation.type === 'status') {
@@ -288,14 +294,14 @@ function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox)
   dispatch(state, request, out)
 }
 
-/** Follows a try that has brought no result. `lastFailure` says why. */
+/** Retries or fails a request whose attempt has failed. `lastFailure` holds the reason. */
 function onTryEnded(state: ClientState, request: Request, how: 'refused' | 'lost', out: ClientOutbox): void {
   const mayRetry = NEXT['in-flight'][how] === 'retry' || isRetriable(state, request)
   if (mayRetry) retryElsewhere(state, request, out)
   else fail(state, request, request.lastFailure ?? NO_ANSWER, out)
 }
 
-/** The try under way will hardly be answered. If it is, the answer still counts. */
+/** Gives up on the attempt in flight. If its answer still arrives, it is accepted. */
 function onTryLost(
   state: ClientState,
   request: Request,
@@ -339,7 +345,7 @@ function onTick(state: ClientState, out: ClientOutbox): void {
 
 function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
   const { nowMs } = state
-  if (request.wakeAtMs > nowMs) return // another event of this tick has sent it again
+  if (request.wakeAtMs > nowMs) return // the request was already resent during this tick
   if (request.deadlineMs <= nowMs) return onDeadline(state, request, out)
   const next = NEXT[request.phase].woken
   if (next === 'send') return dispatch(state, request, out)
@@ -350,7 +356,10 @@ function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
   onTryLost(state, request, { code: 'TIMEOUT', message: `no reply from ${server}` }, out)
 }
 
-/** Ends a request whose time is over. An error that was answered explains more than the time does. */
+/**
+ * Fails a request at its deadline. If an attempt has failed before, that error is reported, because it
+ * explains more than a timeout.
+ */
 function onDeadline(state: ClientState, request: Request, out: ClientOutbox): void {
   // A write that waits for its session fails with the reason why the session could not be opened.
   const { lastFailure, phase, server } =

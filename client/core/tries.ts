@@ -1,4 +1,7 @@
-/** Makes one try of a request: chooses the server, builds the message, and prepares the next try. */
+/**
+ * Makes one attempt (a "try") of a request: chooses the server, builds the message, and schedules the next
+ * attempt.
+ */
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
@@ -22,10 +25,12 @@ import {
   releaseNext,
 } from './write-order.ts'
 
-/** The client's own requests have this id. */
+/** The id of the client's internal requests, which no caller waits for. */
 const NOBODY = 0 as RequestId
 
-/** Sends a request to the server that the newest map names, or lets it wait for what it lacks. */
+/**
+ * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
+ */
 export function dispatch(state: ClientState, request: Request, out: ClientOutbox): void {
   const { operation } = request
   switch (operation.type) {
@@ -43,7 +48,7 @@ export function dispatch(state: ClientState, request: Request, out: ClientOutbox
   }
 }
 
-/** Finds the request's chain. @returns false if it waits for a map, or has failed. */
+/** Finds the request's chain. Returns false if the request must wait for a map, or has failed. */
 function findChain(
   state: ClientState,
   request: Request,
@@ -62,7 +67,8 @@ function findChain(
   }
   const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
   const isMoved = chain !== request.chain || apart !== null
-  // Other chains know nothing of the earlier tries, so the write could happen twice there.
+  // The new chain does not know the earlier attempts, so it could apply the write a second time. Ask the old
+  // chain first.
   // Rule: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
@@ -79,7 +85,10 @@ function findChain(
   return true
 }
 
-/** The request gets a new identity in that chain's session, but keeps its positions in its lanes. */
+/**
+ * Moves a request to a chain. It will get a new identity in that chain's session, but keeps its positions in
+ * its lanes.
+ */
 // Rule: order-ends-at-chain
 function assignToChain(state: ClientState, request: Request, chain: ChainId): void {
   dropIdentity(state, request)
@@ -87,7 +96,7 @@ function assignToChain(state: ClientState, request: Request, chain: ChainId): vo
   request.session = sessionOf(state, chain)
 }
 
-/** Whether a caller has chosen this chain by a map that is old now, and so has to choose again. */
+/** Whether the caller chose this chain from a map that is now outdated, and so must choose again. */
 const isOutdated = (
   { routing }: ClientState,
   { command }: ReadOperation | WriteOperation,
@@ -97,9 +106,7 @@ const isOutdated = (
   command.lastMove !== undefined &&
   command.lastMove !== routing.lastMoveOf(chain)
 
-/**
- * Returns a sentence if the keys of a command have come to belong to different chains; null: they have not.
- */
+/** Returns an error message if a command's keys now belong to different chains, otherwise null. */
 function keysApart({ routing }: ClientState, { command }: ReadOperation | WriteOperation): string | null {
   const [first, ...others] = command.type === 'changes' ? [] : keysOfCommand(command).map(slotOf)
   if (first === undefined) return null
@@ -142,8 +149,9 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
     request.requestNumber = session.takeNumber()
   }
   if (request.requestNumber !== null && !request.settles) {
-    // It needs a new number behind that of an earlier write which has lost its own. It also takes a new one
-    // if it has waited so long, for example for a slot that moves, that it would stop all other lanes.
+    // The write needs a new request number in two cases. An earlier write in its lanes has lost its number,
+    // and must be numbered first. Or this write has waited so long, for example for a slot move, that it
+    // would block the window for all other lanes.
     if (!allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)) {
       if (!mayHaveHappened(request)) {
         dropIdentity(state, request)
@@ -159,8 +167,8 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
 }
 
 /**
- * Ends a step: goes on with the writes whose reason to wait may have ended. Each of them may release the
- * next, thousands in a row, so this is a loop and no recursion.
+ * Runs at the end of a step, and dispatches the writes that may no longer have to wait. Each write may
+ * release the next one, thousands in a row, so this uses a loop instead of recursion.
  */
 export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
   const { released, draining } = state
@@ -173,8 +181,8 @@ export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
 }
 
 /**
- * Whether a write still needs a number. A transaction without writes may happen twice. It gets a number if
- * possible, so that it stays behind the writes before it.
+ * Whether a write still needs a request number. A read-only transaction is safe without one. It still gets
+ * one if possible, so that it stays ordered after earlier writes.
  */
 const needsNumber = (state: ClientState, request: Request, session: ChainSession<Request>): boolean =>
   state.exactlyOnce &&
@@ -188,7 +196,8 @@ const onlyReads = ({ operation }: Request): boolean =>
   operation.command.writes.length === 0
 
 /**
- * Opens a chain's session for the writes that wait for it. The attempt lasts as long as any of them may wait.
+ * Opens a chain's session for the writes that wait for it. The request lasts until the latest of their
+ * deadlines.
  */
 function openSession(
   state: ClientState,
@@ -217,7 +226,7 @@ function openSession(
 function drainQueue(state: ClientState, session: ChainSession<Request>, out: ClientOutbox): void {
   while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
-    if (request === undefined || !state.waiting.has(request)) continue // it has given up meanwhile
+    if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
     request.sessionId = session.id
     request.requestNumber = session.takeNumber()
     dispatch(state, request, out)
@@ -243,8 +252,8 @@ export function send(state: ClientState, request: Request, server: string, out: 
 }
 
 /**
- * Whether another try can do no harm, whatever became of the last one. Reads have no effect, and the head
- * recognises a write by its identity.
+ * Whether a retry is harmless, whatever the outcome of the last attempt. Reads have no effect, and the head
+ * recognises a repeated write by its identity.
  */
 export const isRetriable = (state: ClientState, request: Request): boolean =>
   request.operation.type === 'read' ||
@@ -268,7 +277,8 @@ function messageOf(state: ClientState, request: Request, call: number): ClientMe
 }
 
 /**
- * Lets a request wait for a pause to end or for a newer configuration of its chain, whichever comes first.
+ * Backs off: the request waits for a pause to end or for a newer configuration of its chain, whichever comes
+ * first.
  */
 export function wait(
   state: ClientState,
@@ -285,7 +295,10 @@ export function wait(
   if (refresh) wantMap(state, out)
 }
 
-/** Ends the try under way. @param mayBeAnswered - whether an answer to it may still come, and counts. */
+/**
+ * Ends the attempt in flight.
+ * @param mayBeAnswered - whether an answer to it may still arrive. Such an answer is accepted.
+ */
 export function endTry(request: Request, { mayBeAnswered }: { readonly mayBeAnswered: boolean }): void {
   if (mayBeAnswered) request.unanswered = [...(request.unanswered ?? []), request.call]
   request.call = 0
@@ -293,8 +306,8 @@ export function endTry(request: Request, { mayBeAnswered }: { readonly mayBeAnsw
 }
 
 /**
- * Begins a write anew: the chain that was asked has logged that none of its tries ever took effect there, and
- * that none will.
+ * Restarts a write with a new identity. The old chain has logged that none of its attempts was applied there,
+ * and that none will be.
  */
 export function beginAnew(state: ClientState, request: Request, out: ClientOutbox): void {
   for (const call of [request.call, ...(request.unanswered ?? [])]) state.calls.delete(call)
@@ -332,7 +345,7 @@ export function complete(
   }
 }
 
-/** Ends a request with an error. Its outcome is definite only if no try can have taken effect. */
+/** Fails a request. The outcome is definite only if no attempt can have been applied. */
 export function fail(
   state: ClientState,
   request: Request,

@@ -1,14 +1,15 @@
 /**
- * The client's part in the order of writes (PROTOCOL, "The order of writes"). Safety rests on one rule: each
- * try of a write names the unfinished writes right before it in its lanes, and a write that cannot name them
- * is not sent. The head checks the names. The rest of this file only saves tries that the head would refuse.
+ * The client's part in ordering writes (PROTOCOL, "The order of writes"). Safety depends on one rule: each
+ * attempt of a write lists the request numbers of the unfinished writes just before it in its lanes. A write
+ * that cannot list them is not sent. The head checks the list. The rest of this file only avoids attempts
+ * that the head would refuse.
  */
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { RequestNumber } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import type { ClientState, Request } from './state.ts'
 
-/** Returns the identity for the next try of a write; null: it has none. */
+/** Returns the identity for the next attempt of a write, or null if the write has no identity. */
 export function identityOf(request: Request): RequestIdentity | null {
   const { session, sessionId, requestNumber } = request
   if (session === null || sessionId === null || requestNumber === null) return null
@@ -16,7 +17,7 @@ export function identityOf(request: Request): RequestIdentity | null {
   return session.identity(sessionId, requestNumber, request.settles ? null : numbersBefore(request))
 }
 
-/** Returns the numbers of the writes that a try has to name; null: there are none. */
+/** Returns the request numbers of the writes just before this one in its lanes, or null if there are none. */
 function numbersBefore(request: Request): RequestNumber[] | null {
   let numbers: RequestNumber[] | null = null
   for (const { previous } of request.positions) {
@@ -35,7 +36,7 @@ function numbersBefore(request: Request): RequestNumber[] | null {
 
 type Relation = (earlier: Request, later: Request) => boolean
 
-/** Whether a relation holds between each write right before this one, and this one. */
+/** Whether `holds(earlier, request)` is true for the write just before `request` in each of its lanes. */
 export function allBefore(request: Request, holds: Relation): boolean {
   for (const { previous } of request.positions)
     if (previous !== null && !holds(previous.write, request)) return false
@@ -43,30 +44,36 @@ export function allBefore(request: Request, holds: Relation): boolean {
 }
 
 /**
- * Whether the later write can name the earlier one. The earlier one must have the lower number: a full
- * session and a full window only let the lowest number pass.
+ * Whether both writes are in one session and the earlier write has the lower request number. Only then can
+ * the later write refer to it: a full session or a full window accepts only the lowest number.
  */
 export const isNumberedBefore: Relation = (earlier, later) =>
   earlier.session === later.session &&
   earlier.sessionId === later.sessionId &&
   (earlier.requestNumber ?? Number.POSITIVE_INFINITY) < (later.requestNumber ?? 0)
 
-/** Whether the later write could name the earlier one if it asked for a number now. */
+/**
+ * Whether the earlier write would have the lower number in the same session, if the later write asked for a
+ * number now.
+ */
 export const getsNumberFirst: Relation = (earlier, { session }) =>
   earlier.session === session &&
   (earlier.phase === 'queued' || (earlier.sessionId !== null && earlier.sessionId === session?.id))
 
-/** Whether the head will probably have taken the earlier write when a try that leaves now arrives. */
+/**
+ * Whether the earlier write is in flight, so that it will probably reach the head before a write that is sent
+ * now.
+ */
 export const isOnItsWay: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
 
-/** Lets a write wait until one right before it is sent, loses its number or ends. */
+/** Holds a write back until a write just before it is sent, loses its request number, or finishes. */
 export function hold(state: ClientState, request: Request): void {
   request.phase = 'held'
   request.wakeAtMs = request.deadlineMs
   state.waiting.add(request)
 }
 
-/** Lets the held writes right behind this one try again, at the end of this step. */
+/** Releases the held writes just after this one. They are dispatched at the end of this step. */
 export function releaseNext(state: ClientState, request: Request): void {
   for (const { next } of request.positions) if (next?.write.phase === 'held') state.released.push(next.write)
 }

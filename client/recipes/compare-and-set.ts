@@ -3,15 +3,15 @@ import { isCoordinatorError } from '../coordinator/errors.ts'
 import { persistently } from './persistence.ts'
 
 /**
- * Changes a znode by its content, however many others do so at the same time: read, compute, write if the
- * version is still the same, or begin again (ZooKeeper §2.3, the conditional `setData`; the lecture's
- * *mini-transaction*). Nobody waits for anybody.
+ * Updates a znode from its current content, safely under concurrent updates: read, compute, write if the
+ * version is unchanged, otherwise start again (ZooKeeper §2.3, the conditional `setData`; the lecture's
+ * *mini-transaction*). It uses no lock.
  *
  * @param change - computes the new content from the old one, which is null if there is no such znode. It is
- * called again after each lost race, so it must have no effects of its own. Null leaves the znode as it is.
+ * called again after each lost race, so it must have no side effects. Null leaves the znode as it is.
  * @returns the new content, or null if `change` returned null.
  * @throws {CoordinatorError} `CONNECTION_LOSS` with outcome `indefinite`: the reply to the write was lost,
- * and others have written since, so that nobody can tell whether ours was written. `NO_NODE`: the parent is
+ * and others have written since, so we cannot tell whether our write was applied. `NO_NODE`: the parent is
  * missing.
  *
  * @example
@@ -45,7 +45,7 @@ async function read(client: CoordinatorClient, path: string): Promise<Seen | nul
   }
 }
 
-/** @returns false if somebody else was faster. */
+/** Tries the conditional write once. Returns false if the caller must read and try again. */
 async function tryWrite(
   client: CoordinatorClient,
   path: string,

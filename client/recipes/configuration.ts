@@ -1,5 +1,6 @@
 /**
- * A configuration in several znodes that is always read as a whole (ZooKeeper §2.3), in two ways.
+ * Two ways to store a configuration in several znodes, so that readers never see a mix of old and new parts
+ * (ZooKeeper §2.3).
  *
  * *Ready file*: the writer deletes `ready`, writes the parts, and creates `ready` again. It need not wait in
  * between, because its requests take effect in order. A reader looks for `ready` with a watch and then reads
@@ -24,7 +25,7 @@ const READY = 'ready'
  * Writes a configuration with the ready file. Only one writer may do so at a time: a lock's holder, or a
  * leader. Parts that are not named stay.
  *
- * If a writer dies on the way, there is no `ready`, and nobody reads half a configuration.
+ * If a writer dies before it finishes, there is no `ready`, so no reader sees half a configuration.
  *
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`.
  */
@@ -41,7 +42,10 @@ export async function publishWithReady(client: CoordinatorClient, path: string, 
   })
 }
 
-/** Writes a part, or creates it. Both requests are sent at once, and one of them fails. */
+/**
+ * Writes a part, whether or not it exists. `create` and `setData` are sent together, and NODE_EXISTS is
+ * ignored.
+ */
 async function put(client: CoordinatorClient, path: string, data: ZnodeData): Promise<void> {
   const made = unless('NODE_EXISTS', client.create(path, data))
   await Promise.all([made, client.setData(path, data)])
@@ -93,7 +97,7 @@ export async function tryReadWithReady(
   })
   if (stat === null) return null
   const configuration = await readParts(client, path)
-  // The watch would have been called before the first reply with a part of the next configuration.
+  // If any reply had a part of a newer configuration, the watch fired before that reply and set `begun`.
   return begun ? null : configuration
 }
 
@@ -167,7 +171,7 @@ export function readAtOnce(client: CoordinatorClient, path: string): Promise<Con
   })
 }
 
-/** Null: a part was deleted meanwhile. */
+/** Reads all parts. Returns null if a part was deleted meanwhile. */
 async function readParts(client: CoordinatorClient, path: string): Promise<Configuration | null> {
   const names = (await client.getChildren(path)).filter((name) => name !== READY).sort()
   try {

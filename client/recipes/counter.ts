@@ -8,8 +8,8 @@ const numberOf = (data: Uint8Array | null): number => Number(decoder.decode(data
  * Adds to a shared counter: a compare-and-set loop over a znode that holds a number as text. A missing znode
  * counts as 0; its parent must exist.
  *
- * @returns the sum, which no other call of `addTo` returns with the same `delta` greater than 0.
- * @throws {CoordinatorError} as `update`: after `CONNECTION_LOSS` the number may or may not count.
+ * @returns the new sum. If all callers add the same positive `delta`, each gets a different sum.
+ * @throws {CoordinatorError} as `update`: after `CONNECTION_LOSS` `delta` may or may not have been added.
  * @throws {TypeError} the znode holds no whole number.
  */
 export async function addTo(client: CoordinatorClient, path: string, delta = 1): Promise<number> {

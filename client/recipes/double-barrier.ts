@@ -2,10 +2,11 @@
  * Several processes begin a computation together and end it together (ZooKeeper §2.4, *Double Barrier*),
  * round after round.
  *
- * As in the paper, nobody counts more than necessary. To enter, a process waits for the child `ready`, which
- * the last one creates. To leave, it waits for one particular child to be deleted. The paper does not say how
- * the next round begins while the last one ends. Here the barrier's dataVersion is the number of the round.
- * One transaction ends a round: it deletes `ready` and raises the version. A process registers for one round.
+ * As in the paper, a process wakes up only when necessary. To enter, a process waits for the child `ready`,
+ * which the last process to arrive creates. To leave, it waits for one particular child to be deleted. The
+ * paper does not say how the next round begins while the last one ends. Here the barrier's dataVersion is the
+ * number of the round. One transaction ends a round: it deletes `ready` and raises the version. A process
+ * registers for one round.
  */
 
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'
@@ -23,7 +24,7 @@ interface Round {
   readonly round: number
 }
 
-/** One process, inside the barrier. */
+/** The handle of a process that is inside the barrier. */
 export interface Inside extends AsyncDisposable {
   /** Number of the round, from 0. */
   readonly round: number
@@ -32,7 +33,8 @@ export interface Inside extends AsyncDisposable {
 }
 
 /**
- * Enters once `count` processes want to. One that comes while a round is under way waits for the next.
+ * Enters the barrier once `count` processes are waiting. A process that arrives during a round waits for the
+ * next round.
  *
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`, or the signal's reason.
  *
@@ -56,7 +58,7 @@ export async function enterBarrier(
       return new Participant(client, { path, round, own })
     }
     const inside = await withOwnZnode(client, registration(client, path, round), enter, options.signal)
-    if (inside !== null) return inside // else the round began, or ended, without us
+    if (inside !== null) return inside // otherwise the round changed before we registered
   }
 }
 
@@ -66,7 +68,7 @@ async function openRound(client: CoordinatorClient, path: string, options: WaitO
     const round = await persistently(() => roundOf(client, path), options.signal)
     const { ready, names } = await persistently(() => look(client, path), options.signal)
     if (!ready) return round
-    // All processes of that round have died.
+    // If all processes of the running round have died, end the round for them.
     if (names.length === 0) await endRound(client, { path, round }, options)
     else await untilGone(client, `${path}/${READY}`, options)
   }
@@ -85,7 +87,7 @@ async function look(
   return { ready: children.includes(READY), names: inOrder(children.filter((name) => name !== READY)) }
 }
 
-/** Registers for a round. Null: it no longer takes newcomers. */
+/** Registers this process for a round. `create` returns null if that round is over. */
 function registration(client: CoordinatorClient, path: string, round: number): Making<string | null> {
   const prefix = uniquePrefix(client, path, 'process')
   return {
@@ -167,7 +169,10 @@ class Participant implements Inside {
     this.#own = own
   }
 
-  /** The first in order leaves last: all others watch this one child, and it watches the last one. */
+  /**
+   * The process with the lowest sequence number leaves last. All others watch its znode, and it watches the
+   * znode with the highest number.
+   */
   async leave(options: WaitOptions = {}): Promise<void> {
     const path = this.#path
     for (;;) {

@@ -5,9 +5,9 @@ import { type HeldZnode, HOLD, type HoldOptions, inOrder, predecessor, standInLi
 import { persistently } from './persistence.ts'
 
 /**
- * Stands for election, and resolves when elected. It is the lock without herd effect, with data about the
- * leader; ZooKeeper's recipes call it *Leader Election*. To step down, `release`. When `signal` aborts,
- * somebody else may lead already.
+ * Becomes a candidate, and resolves when elected. This is the lock without herd effect, plus data about the
+ * leader; ZooKeeper's recipes call it *Leader Election*. Call `release` to step down. When the result's
+ * `signal` aborts, another client may already be the leader.
  *
  * @param options.data - data about this candidate for `leaderOf`, such as an address.
  * @throws as `acquireLock`.
@@ -25,7 +25,9 @@ export async function becomeLeader(
   return standInLine(client, { ...options, parent: path, label: 'candidate', blockedBy: predecessor })
 }
 
-/** The leader's data and token; null while there is no leader. It may be a moment old. */
+/**
+ * Returns the leader's data and token, or null while there is no leader. The answer may be slightly stale.
+ */
 export function leaderOf(
   client: CoordinatorClient,
   path: string,

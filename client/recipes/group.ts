@@ -4,11 +4,12 @@ import { HeldZnode, HOLD, type HoldOptions } from './held-znode.ts'
 import { sequentialZnode, withOwnZnode } from './own-znode.ts'
 
 /**
- * Joins a group: its members are the ephemeral children of one znode (ZooKeeper §2.4, *Group Membership*).
- * One that dies is out when its session ends. Whoever lost its membership joins again, as somebody new.
+ * Joins a group: its members are the ephemeral children of one znode (ZooKeeper §2.4, *Group Membership*). A
+ * member that dies leaves the group when its session expires. A client that has lost its membership must join
+ * again, as a new member.
  *
- * @param options.name - the start of its name in the list. Default: `member`. A guid and a number follow, so
- * that names need not be unique.
+ * @param options.name - the start of the member's name in the list. Default: `member`. A guid and a number
+ * follow, so that names need not be unique.
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`, or the signal's reason.
  *
  * @example

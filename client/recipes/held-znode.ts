@@ -1,6 +1,6 @@
 /**
- * The ephemeral znode that holds a lock, an office or a position in a queue. The session may end here or at the
- * servers first, see `HeldZnode.signal`.
+ * The ephemeral znode that represents a lock, a leadership or a position in a queue. The session may expire
+ * at the servers before this client notices; see `HeldZnode.signal`.
  */
 
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
@@ -9,33 +9,33 @@ import type { Fields } from '../fields.ts'
 import { atMost, deleteOwn, sequentialZnode, withOwnZnode } from './own-znode.ts'
 import { persistently, untilGone, WAIT, type WaitOptions } from './persistence.ts'
 
-/** The number that the coordinator appended: order of arrival. */
+/** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
 export const sequenceOf = (name: string): number => Number(name.slice(-10))
 
 /** Whether a name looks like `lock-<guid>-0000000007`. */
 export const isNamed = (name: string, label: string): boolean => name.startsWith(`${label}-`)
 
-/** Sorts names by their arrival. */
+/** Sorts names by their sequence numbers. */
 export const inOrder = (names: readonly string[]): string[] =>
   [...names].sort((a, b) => sequenceOf(a) - sequenceOf(b))
 
 export interface HoldOptions extends WaitOptions {
   /**
-   * Whether `HeldZnode.signal` waits until a coordinator says that the session has ended, however long none
-   * can be reached. Somebody else may be the holder by then. So this is only for a holder that acts by
-   * requests of this session alone: they fail once it has ended. Default: false.
+   * Whether `HeldZnode.signal` stays unaborted while no coordinator can be reached, until one reports that
+   * the session has expired. Another client may be the holder by then. So use this only if the holder acts
+   * solely through requests of this session, which fail once it has expired. Default: false.
    */
   readonly keepWhileCutOff?: boolean
 }
 
 export const HOLD: Fields<HoldOptions> = { ...WAIT, keepWhileCutOff: ['boolean'] }
 
-/** Something that is held by an ephemeral znode: a lock, an office, a membership. */
+/** A lock, a leadership or a group membership, held through an ephemeral znode. */
 export class HeldZnode implements AsyncDisposable {
   readonly path: string
   /**
-   * Fencing token, greater than that of every earlier holder. The protected resource has to refuse smaller
-   * tokens than it has seen, because no lock can stop a holder that was asleep (docs/RECIPES.md).
+   * Fencing token, greater than that of every earlier holder. The protected resource must reject a token
+   * smaller than one it has seen, because no lock can stop a holder that was paused (docs/RECIPES.md).
    */
   readonly token: number
   readonly #client: CoordinatorClient
@@ -52,7 +52,10 @@ export class HeldZnode implements AsyncDisposable {
     this.#stop = this.#observe(keepWhileCutOff)
   }
 
-  /** @throws {CoordinatorError} `NO_NODE`: it is gone already, deleted by an operator or with the session. */
+  /**
+   * @throws {CoordinatorError} `NO_NODE` if the znode was already deleted, by an operator or with the
+   * session.
+   */
   static async of(client: CoordinatorClient, path: string, options: HoldOptions = {}): Promise<HeldZnode> {
     const { signal, keepWhileCutOff = false } = options
     let held: HeldZnode | null = null
@@ -68,9 +71,9 @@ export class HeldZnode implements AsyncDisposable {
   }
 
   /**
-   * Aborts when it is no longer held, or may no longer be: the session expired or was closed, the znode was
-   * deleted, or the connection has been lost for so long that the session may have ended. Pass it to whatever
-   * runs under the lock.
+   * Aborts when the znode is lost, or may be lost: the session expired or was closed, the znode was deleted,
+   * or the connection has been lost for so long that the session may have ended. Pass it to whatever runs
+   * under the lock.
    */
   get signal(): AbortSignal {
     return this.#lost.signal
@@ -91,7 +94,8 @@ export class HeldZnode implements AsyncDisposable {
         this.lose(new CoordinatorError('SESSION_EXPIRED', `${this.path} went with its session`))
       if (state === 'closed') this.lose(new CoordinatorError('CLOSED', `${this.path} went with its client`))
       if (state !== 'disconnected' || keepWhileCutOff) return
-      // The client notices silence after two thirds of the timeout. Use the rest, with a margin for clocks.
+      // The client notices a silent server after two thirds of the session timeout. Wait for the remaining
+      // third, minus a margin for clock drift.
       const leftMs = this.#client.session.timeoutMs * 0.3
       doubt = this.#client.platform.timers.after(leftMs, () =>
         this.lose(
@@ -106,8 +110,8 @@ export class HeldZnode implements AsyncDisposable {
   }
 
   /**
-   * Gives it up. Idempotent. If no coordinator can be reached, it resolves after the session's timeout, and
-   * deletes the znode as soon as one answers.
+   * Releases the znode by deleting it. Idempotent. If no coordinator can be reached, this resolves after the
+   * session timeout, and deletes the znode as soon as a coordinator answers.
    */
   async release(): Promise<void> {
     this.#released = true
@@ -126,8 +130,8 @@ export class HeldZnode implements AsyncDisposable {
 /**
  * Waits in a queue until no znode before ours blocks it.
  *
- * @param options.blockedBy - finds the name that has to go first, among the names in order; null if there is
- * none.
+ * @param options.blockedBy - given the sorted names, returns the name whose deletion we must wait for, or
+ * null if there is none.
  */
 export async function standInLine(
   client: CoordinatorClient,

@@ -6,13 +6,12 @@ import { findByData, withOwnZnode } from './own-znode.ts'
 import { untilGone } from './persistence.ts'
 
 /**
- * Takes a lock; waits for it, first come first served (ZooKeeper §2.4, *Simple Locks without Herd
- * Effect*).
- * Each waiter watches only the one before it, so the end of one wakes one. At most one client holds the lock
- * *as the coordinator sees it*. A holder that was asleep may not have noticed that it lost it: give `token`
- * to what the lock guards, and stop when `signal` aborts.
+ * Acquires a lock. Waiters are served in order of arrival (ZooKeeper §2.4, *Simple Locks without Herd
+ * Effect*). Each waiter watches only the one before it, so each release wakes only one waiter. At most one
+ * client holds the lock *as the coordinator sees it*. A holder that was paused may not have noticed that it
+ * lost the lock: give `token` to what the lock guards, and stop when `signal` aborts.
  *
- * @param path - a znode of this lock alone; made where it is missing.
+ * @param path - a znode used only for this lock. It is created if it is missing.
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`, or the reason of `options.signal`. Nothing is held
  * then.
  *
@@ -55,7 +54,7 @@ export async function acquireSimpleLock(
   }
 }
 
-/** @returns null if somebody else has the lock. */
+/** @returns null if another client holds the lock. */
 async function tryCreate(client: CoordinatorClient, path: string, id: string): Promise<string | null> {
   try {
     return await client.create(path, id, { ephemeral: true })

@@ -1,10 +1,10 @@
 /**
  * A znode that a recipe creates, and that must not stay behind if the recipe fails or is cancelled.
  *
- * The reply to a `create` may be lost, or come when it is no longer awaited. A client that tried again
- * would stand in a line twice. One that gave up would keep others out until its session ends. So each such
- * znode has a unique id, in its name or in its data, by which its creator finds it. Apache Curator calls this
- * *protection*.
+ * The reply to a `create` may be lost, or come when it is no longer awaited. If the client simply retried, it
+ * would be in the queue twice. If it gave up, its znode would block other clients until its session ends. So
+ * each such znode has a unique id, in its name or in its data, by which its creator finds it. Apache Curator
+ * calls this *protection*.
  */
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
@@ -12,18 +12,23 @@ import { persistently } from './persistence.ts'
 
 interface OwnZnode {
   readonly path: string
-  /** Null: the name is unique, so no other znode can have replaced it. */
+  /**
+   * The znode's creation zxid, or null if its name is unique, so that no other znode can have replaced it.
+   */
   readonly czxid: number | null
 }
 
 export interface Making<Path extends string | null> {
-  /** Tries once. @returns the path; null if the znode cannot be had now. */
+  /** Tries once to create the znode. Returns its path, or null if it cannot be created now. */
   readonly create: () => Promise<Path>
   /** Finds a znode that an earlier try has created, although its reply was lost. */
   readonly find: () => Promise<OwnZnode | null>
 }
 
-/** A recipe that fails waits at most so long for the deletion of its znode, which then goes on by itself. */
+/**
+ * A failed recipe waits at most this long for the deletion of its znode. The deletion then continues in the
+ * background.
+ */
 const TIDY_MS = 250
 
 /**
@@ -40,7 +45,8 @@ export async function withOwnZnode<Result, Path extends string | null>(
 ): Promise<Result | Exclude<Path, string>> {
   let lastTry: Promise<unknown> | null = null
   const make = async (isFirst: boolean): Promise<string | Path> => {
-    // An earlier request may have taken effect. It cannot do so later, because the session has moved.
+    // An earlier `create` may have been applied, so look for its znode. It cannot be applied later, because
+    // the session has moved to a new connection.
     const found = isFirst ? null : await find()
     return found?.path ?? create()
   }
@@ -57,7 +63,10 @@ export async function withOwnZnode<Result, Path extends string | null>(
   }
 }
 
-/** @param lastTry - a request that may still be under way, and create the znode later. */
+/**
+ * Deletes our znode if it was created.
+ * @param lastTry - a request that may still be in flight, and may create the znode later.
+ */
 async function takeBack(
   client: CoordinatorClient,
   find: () => Promise<OwnZnode | null>,
@@ -68,12 +77,13 @@ async function takeBack(
     const own = await persistently(find)
     if (own !== null) await deleteOwn(client, { ...own, isSure: true })
   } catch (error) {
-    // The caller gets the recipe's own error. The znode is gone with its session, or we may not delete it.
+    // Ignore coordinator errors, so that the caller gets the recipe's own error. The znode was deleted with
+    // its session, or we may not delete it.
     if (!isCoordinatorError(error)) throw error
   }
 }
 
-/** Resolves with `work`, or after this time. */
+/** Resolves when `work` finishes or after `ms`, whichever comes first. */
 export async function atMost(client: CoordinatorClient, ms: number, work: Promise<void>): Promise<void> {
   let late = { cancel: () => {} }
   const patience = new Promise<void>((resolve) => {
@@ -115,7 +125,7 @@ export function sequentialZnode(
   }
 }
 
-/** The path without its number, such as `/locks/a/lock-<guid>-`. */
+/** Returns the path of a sequential znode without its sequence number, such as `/locks/a/lock-<guid>-`. */
 export const uniquePrefix = (client: CoordinatorClient, parent: string, label: string): string =>
   `${parent}/${label}-${client.platform.uniqueId()}-`
 
@@ -153,7 +163,7 @@ async function unlessMissing<Result>(read: () => Promise<Result>): Promise<Resul
 /**
  * Deletes a znode that we created, but not one that has replaced it since.
  *
- * @param own.isSure - nothing can have happened to it yet, so the first try need not look.
+ * @param own.isSure - whether the znode is certainly still ours, so that the first attempt need not check.
  */
 export async function deleteOwn(
   client: CoordinatorClient,

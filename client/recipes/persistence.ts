@@ -10,15 +10,15 @@ export interface WaitOptions {
    * Default: no limit.
    */
   readonly signal?: AbortSignal
-  /** Called each time that this client wakes up to look again, which shows the cost of a herd. */
+  /** Called each time this client wakes up to check again. Use it to measure the herd effect. */
   readonly onWakeUp?: () => void
 }
 
 export const WAIT: Fields<WaitOptions> = { signal: ['object'], onWakeUp: ['function'] }
 
 /**
- * Repeats a request while its connection is lost and the session lasts. The request must be harmless when
- * repeated, or look first.
+ * Retries a request after connection losses, for as long as the session lasts. The request must be
+ * idempotent, or check first whether it was already applied.
  *
  * @param signal - rejects with its reason at once, even if no coordinator answers. The last request may still
  * take effect.
@@ -32,8 +32,8 @@ export async function persistently<Result>(
     try {
       return await unlessAborted(act(), signal)
     } catch (error) {
-      // The client keeps the next request until a member answers, or all have been tried, so this loop does
-      // not spin.
+      // This loop does not spin: the client queues the next request until a member answers or all members
+      // have been tried.
       if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) throw error
     }
   }
@@ -63,7 +63,7 @@ export async function untilFired(
   { signal, onWakeUp }: WaitOptions = {},
 ): Promise<void> {
   const { promise, resolve, reject } = withResolvers()
-  promise.catch(() => {}) // it may end while the watch is still being set
+  promise.catch(() => {}) // it may be rejected before it is awaited
   const onAbort = () => reject(signal?.reason)
   const stop = client.onState((state) => {
     if (state === 'expired')

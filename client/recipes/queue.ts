@@ -18,10 +18,10 @@ import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.
 
 export interface QueueItem {
   readonly data: Uint8Array
-  /** Order of the items: greater for later ones. */
+  /** The item's position in the queue's order. Later items have greater tokens. */
   readonly token: number
   /**
-   * Removes the item for good. @returns false if the claim was lost before, so that another consumer may
+   * Removes the item permanently. Returns false if the claim was already lost, so that another consumer may
    * repeat the work.
    */
   done(): Promise<boolean>
@@ -106,7 +106,7 @@ async function claimOne(
   return unlessTaken(() => withOwnZnode(client, making, read, signal))
 }
 
-/** Null: the item is done, or another consumer has claimed it. */
+/** Runs `work`. Returns null if the item is already done, or another consumer has claimed it. */
 async function unlessTaken<Result>(work: () => Promise<Result>): Promise<Result | null> {
   try {
     return await work()
@@ -161,7 +161,7 @@ class Claimed implements QueueItem {
             { type: 'delete', path: item },
           ])
         } catch (error) {
-          // An earlier try of ours has done it.
+          // NO_NODE on a retry means that our earlier attempt succeeded.
           if (!(before && isCoordinatorError(error, 'NO_NODE'))) throw error
         }
         return true

@@ -3,8 +3,8 @@ import { checkFields } from '../coordinator/option-fields.ts'
 import { type HeldZnode, HOLD, type HoldOptions, isNamed, predecessor, standInLine } from './held-znode.ts'
 
 /**
- * Takes a lock for writing: nobody else holds it meanwhile (ZooKeeper §2.4, *Read/Write Locks*). Waits for
- * all who came before, as `acquireLock` does.
+ * Acquires an exclusive lock for writing (ZooKeeper §2.4, *Read/Write Locks*). Waits for all earlier readers
+ * and writers, as `acquireLock` does.
  *
  * @throws as `acquireLock`.
  */
@@ -22,8 +22,8 @@ export async function acquireWriteLock(
  * a waiting writer wait for it, so writers do not starve.
  *
  * Departs: the paper goes back to line 3, which looks at the old list of line 2 and finds the same writer for
- * ever. As its FAQ corrects it, the list is read again after each wait. All readers behind one writer wake up
- * together, which is no herd: all of them may go on.
+ * ever. Following the correction in its FAQ, we read the list again after each wait. All readers behind one
+ * writer wake up together. That is not a herd effect, because all of them get the lock.
  *
  * @throws as `acquireLock`.
  */
