@@ -42,7 +42,6 @@ const LONGER = [
     'page/screens',
     'page-ui/ways-through',
     'compare/peers-failures',
-    'checker-page/many',
   ].map((name) => `test/${name}.test.ts`),
   ...[
     'torture',

@@ -11,7 +11,7 @@ const STAMP = 'dist/.tsbuildinfo'
 /** Folders with programs that only those who work on this project run. */
 const TOOL_FOLDERS = ['test/bench', 'test/fuzz', 'test/mutants']
 const PAGE_SOURCE = 'learn/page/index.html'
-const PAGES = ['page', 'verdict-page', 'student-page'].map((name) => `dist/${name}/index.html`)
+const PAGES = ['page', 'student-page'].map((name) => `dist/${name}/index.html`)
 
 const { root } = readArguments()
 const reason = whyBuild()

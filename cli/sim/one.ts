@@ -112,6 +112,5 @@ function writeFailure(folder: string, result: SimulationResult): void {
   writeHistory(join(folder, 'history.ndjson'), history, { seed })
   writeHistory(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
   write('plan.json', planToJson(plan))
-  if (failure?.verdict)
-    write('history.html', renderPage(failure.verdict, { title: `Seed ${seed}`, timeUnit: 'µs' }))
+  if (failure?.verdict) write('history.html', renderPage(failure.verdict, { title: `Seed ${seed}` }))
 }

@@ -34,7 +34,6 @@ function oneFile(): Plugin {
 const PAGES: Readonly<Record<string, string>> = {
   page: '.',
   'student-page': 'ui/student',
-  'verdict-page': '../../sim/verdict-page/ui',
 }
 
 /** Builds one page: `--mode` names it, and its folder in dist/. */

@@ -28,6 +28,6 @@ export function eventsOf(
 export function writePage(file: string, verdict: Verdict, { command }: { readonly command: string }): void {
   const parts = doubtfulIn(verdict)
   const operations = parts.reduce((sum, part) => sum + part.operations.length, 0)
-  const options = { title: 'Torture', source: command, timeUnit: 'µs' } as const
+  const options = { title: 'Torture', source: command }
   writeFileSync(file, renderPage({ ...verdict, operations, parts }, options))
 }

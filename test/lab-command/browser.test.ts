@@ -4,8 +4,8 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { StudentBoard } from '../../learn/grade/student-board.ts'
 import { openLab } from '../../learn/page/serve/open-lab.ts'
-import { startBrowser } from '../checker-page/browser.ts'
 import { handIn, PATIENCE_MS, solved } from '../grade/students.ts'
+import { startBrowser } from '../support/browser.ts'
 import { coordinatorStatus, fakeProcess, requestMetrics, serverStatus } from './fake-cluster.ts'
 
 // A module of a student runs in a program that exists only in the build.

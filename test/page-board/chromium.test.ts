@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'vite'
 import { expect, test } from 'vitest'
 import { Board } from '../../learn/page/board/board.ts'
-import { startBrowser } from '../checker-page/browser.ts'
+import { startBrowser } from '../support/browser.ts'
 
 const ENTRY = fileURLToPath(new URL('../../learn/page/board/board.ts', import.meta.url))
 

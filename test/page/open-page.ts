@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
-import { startBrowser } from '../checker-page/browser.ts'
+import { startBrowser } from '../support/browser.ts'
 
 export const PAGE_FILE = join(import.meta.dirname, '../../dist/page/index.html')
 const ADDRESS = pathToFileURL(PAGE_FILE).href

@@ -47,6 +47,6 @@ export const gradeCommand = command({
 async function writeVerdict(path: string, verdict: Verdict | null, source: string): Promise<void> {
   if (verdict === null) return note('clients saw nothing wrong: no page was written')
   const { renderPage } = await import('../../../sim/verdict-page/render.ts')
-  await writeFile(path, renderPage(verdict, { title: 'What the clients saw', source, timeUnit: 'event' }))
+  await writeFile(path, renderPage(verdict, { title: 'What the clients saw', source }))
   note(`wrote ${path}`)
 }

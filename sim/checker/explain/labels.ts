@@ -11,8 +11,6 @@ import type {
 } from '../operations.ts'
 import { clip, valueText, visible } from './text.ts'
 
-export type OperationKind = 'read' | 'write' | 'conditional'
-
 type Input = KvInput | RegisterInput | ZnodeInput
 
 /** The short text in a bar: `get x → 1 (v7)`, `cas x 1→2 ✗`. A `?` is an answer that never came. */
@@ -43,22 +41,6 @@ export function labelOf(operation: Operation): string {
       return znodeLabel(input, output)
     default:
       return clip(visible(JSON.stringify(operation.input) ?? 'unnamed'), 80)
-  }
-}
-
-export function kindOf(operation: Operation): OperationKind {
-  switch ((operation.input as Input).f) {
-    case 'read':
-    case 'get':
-    case 'multi-get':
-    case 'children':
-    case 'sync':
-      return 'read'
-    case 'cas':
-    case 'txn':
-      return 'conditional'
-    default:
-      return 'write'
   }
 }
 

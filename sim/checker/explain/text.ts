@@ -13,14 +13,6 @@ export function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (found) => HTML[found] ?? '')
 }
 
-/** JSON for the inside of a `<script>`: no `<` in it, so that neither `</script>` nor `<!--` can occur. */
-export function scriptJson(value: unknown): string {
-  return JSON.stringify(value).replace(
-    /[<>&\u2028\u2029]/g,
-    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  )
-}
-
 /**
  * Writes a byte string for a reader: as text where it is UTF-8, otherwise as bytes. Control characters and
  * marks that change the direction of text are spelled out, and a backslash that looks like such a spelling is

@@ -1,11 +1,12 @@
+import { type ComponentChild, h } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
+import { historyChart } from '../../../../sim/verdict-page/history-chart.ts'
 import type { EditableLogs, StageScenario } from '../../chapters/chapter.ts'
 import type { StageFrame, StageNode } from '../../stage/frame.ts'
 import { TYPE_PX } from '../figure/type-scale.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
 import { Field } from '../parts/field.tsx'
 import { usePage } from '../run/page.ts'
-import { HistoryChart } from './history-chart.tsx'
 import { StageSpaceTime } from './stage-space-time.tsx'
 import { StopBar } from './stop-bar.tsx'
 
@@ -52,11 +53,7 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
       {frames.every(({ operations }) => operations.length === 0) ? (
         <StageSpaceTime frames={frames} at={at} onGo={go} />
       ) : (
-        <HistoryChart
-          culprits={new Set()}
-          until={frames.length}
-          operations={frame.operations.map((operation, id) => ({ id, ...operation }))}
-        />
+        <History frame={frame} until={frames.length} />
       )}
       {scenario.logs !== undefined && (
         <Logs
@@ -149,6 +146,12 @@ function Node({ node }: { readonly node: StageNode }) {
       ))}
     </section>
   )
+}
+
+function History({ frame, until }: { readonly frame: StageFrame; readonly until: number }) {
+  if (frame.operations.length === 0) return null
+  const operations = frame.operations.map((operation, id) => ({ id, ...operation }))
+  return historyChart<ComponentChild>(h, { operations, culprits: new Set(), until })
 }
 
 /** Draws who sends to whom, between the columns. */

@@ -1,0 +1,60 @@
+/** Chooses the operations of a history that a page has room for, and spaces them for the chart. */
+import { labelOf } from '../checker/explain/labels.ts'
+import { clip, visible } from '../checker/explain/text.ts'
+import { CHARACTER, type ChartOperation } from './history-chart.ts'
+import type { Step } from './steps.ts'
+
+const STEPS_MAX = 40
+const LABEL_MAX = 48
+/** Pixels between two moments, at least. */
+const GAP = 12
+
+/**
+ * Keeps the culprits, and the operations that are nearest in time to the last of them. Without culprits, it
+ * keeps the end of the order that was found.
+ */
+export function excerptOf(steps: readonly Step[]): readonly Step[] {
+  const focus =
+    steps.findLast(({ isCulprit }) => isCulprit) ?? steps.findLast(({ position }) => position !== null)
+  const at = focus?.operation.call ?? 0
+  const distance = ({ operation: { call, return: end } }: Step) =>
+    Math.max(0, call - at, at - (end === Infinity ? call : end))
+  const ranked = steps.toSorted(
+    (a, b) => Number(b.isCulprit) - Number(a.isCulprit) || distance(a) - distance(b),
+  )
+  const kept = new Set(ranked.slice(0, STEPS_MAX))
+  return steps.filter((step) => kept.has(step))
+}
+
+/**
+ * Gives each call and each answer a position in pixels. Only the order of the moments is kept, because
+ * nothing else matters for linearizability. A call waits until the previous label of its client has ended.
+ */
+export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; width: number } {
+  const moments = steps.flatMap((step) => [
+    { step, time: step.operation.call, isCall: true },
+    { step, time: step.operation.return, isCall: false },
+  ])
+  // At equal times the call comes first: the checker takes such operations as overlapping.
+  const inOrder = moments
+    .filter(({ time }) => time !== Infinity)
+    .sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall))
+  const bars = new Map<Step, ChartOperation>()
+  const labelEnds = new Map<string, number>()
+  let x = -GAP
+  for (const { step } of inOrder) {
+    const { operation, position } = step
+    const begun = bars.get(step)
+    x += GAP
+    if (begun !== undefined) {
+      bars.set(step, { ...begun, to: x })
+      continue
+    }
+    const client = clip(visible(operation.process), LABEL_MAX)
+    const text = `${position === null ? '' : `${position}. `}${clip(labelOf(operation), LABEL_MAX)}`
+    x = Math.max(x, labelEnds.get(client) ?? 0)
+    labelEnds.set(client, x + text.length * CHARACTER + GAP)
+    bars.set(step, { id: operation.id, client, text, from: x, to: null })
+  }
+  return { operations: [...bars.values()], width: Math.max(x, ...labelEnds.values()) }
+}

@@ -1,0 +1,65 @@
+/** The chart of a history, for the guide and for the checker's page. */
+
+export interface ChartOperation {
+  readonly id: number
+  readonly client: string
+  readonly text: string
+  readonly from: number
+  /** Null: no answer came. */
+  readonly to: number | null
+}
+
+interface Chart {
+  readonly operations: readonly ChartOperation[]
+  /** The ids of the operations that are marked as wrong. */
+  readonly culprits: ReadonlySet<number>
+  /** The time at which the chart ends. Default: with the last operation. */
+  readonly until?: number
+  /** Pixels from the first moment to the last. */
+  readonly width?: number
+}
+
+/** Makes an element. The guide passes Preact's `h`, and the checker's page a function that writes HTML. */
+type MakeElement<Node> = (
+  tag: string,
+  attributes: Record<string, string | number>,
+  ...children: (Node | string)[]
+) => Node
+
+/** The approximate width of a character, in pixels. */
+export const CHARACTER = 7
+const ROW = 46
+
+/** Draws operations as bars from call to answer, with a row for each client. */
+export function historyChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
+  const { operations, culprits, until = -Infinity, width = 666 } = chart
+  const clients = [...new Set(operations.map(({ client }) => client))]
+  clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+  const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER + 14))
+  const [right, height] = [left + width + 24, clients.length * ROW + 8]
+  const times = operations.flatMap(({ from, to }) => (to === null ? [from] : [from, to]))
+  const [first, last] = [Math.min(...times), Math.max(until, ...times)]
+  const x = (at: number) => left + ((at - first) / Math.max(1, last - first)) * width
+
+  const rows = clients.flatMap((client, row) => [
+    h('text', { x: 4, y: row * ROW + 33 }, client),
+    h('line', { x1: left, x2: right, y1: row * ROW + 29, y2: row * ROW + 29 }),
+  ])
+  const bars = operations.map(({ id, client, text, from, to }) => {
+    const y = clients.indexOf(client) * ROW + 24
+    const length = Math.max(4, (to === null ? right : x(to)) - x(from))
+    return h(
+      'g',
+      { class: `${culprits.has(id) ? 'bad' : ''} ${to === null ? 'open' : ''}` },
+      h('rect', { x: x(from), y, width: length, height: 10, rx: 2 }),
+      h('text', { x: x(from) + 1, y: y - 5 }, text),
+    )
+  })
+  const size = { viewBox: `0 0 ${right} ${height}`, width: right }
+  return h(
+    'svg',
+    { class: 'history-chart', role: 'img', 'aria-label': 'operations over time', ...size },
+    ...rows,
+    ...bars,
+  )
+}

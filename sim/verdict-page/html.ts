@@ -1,0 +1,17 @@
+import { escapeHtml } from '../checker/explain/text.ts'
+
+/** Finished markup. Every plain string is text and gets escaped, so a history cannot become markup. */
+export interface Html {
+  readonly markup: string
+}
+
+/** Writes an element. */
+export function h(
+  tag: string,
+  attributes: Readonly<Record<string, string | number>>,
+  ...children: readonly (Html | string)[]
+): Html {
+  const written = Object.entries(attributes).map(([name, value]) => ` ${name}="${escapeHtml(String(value))}"`)
+  const content = children.map((child) => (typeof child === 'string' ? escapeHtml(child) : child.markup))
+  return { markup: `<${tag}${written.join('')}>${content.join('')}</${tag}>` }
+}

@@ -1,0 +1,107 @@
+/** Explains a history step by step: the order that the checker found, and what cannot come after it. */
+import { check } from '../checker/check.ts'
+import type { ModelName, Operation } from '../checker/operations.ts'
+import type { PartVerdict } from '../checker/verdict.ts'
+import { canFollow, type FollowedState, follow, stateText } from './states.ts'
+
+export interface Step {
+  readonly operation: Operation
+  /** The position in the order that was found, from 1. Null: the operation is not in that order. */
+  readonly position: number | null
+  readonly isCulprit: boolean
+  /** The state after the operation, or the reason why it is not in the order. */
+  readonly remark: string
+}
+
+const SEARCHED_OPERATIONS_MAX = 24
+const SEARCHED_CONFIGURATIONS_MAX = 20_000
+
+/**
+ * Explains all operations of a part. If it has a smallest failing history, that is marked. The order of the
+ * verdict would mislead here: the search stops as soon as it foresees a failure, which can be long before it.
+ */
+export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
+  if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
+  return orderedSteps(model, part, part.longestPrefix)
+}
+
+/**
+ * Explains the smallest failing history of a part. Its order is searched again if that is cheap, because the
+ * order of the verdict rests on operations that shrinking has taken out.
+ */
+export function smallestSteps(model: ModelName, smallest: readonly Operation[]): Step[] {
+  if (!canFollow(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
+    return unorderedSteps(smallest, smallest)
+  const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
+  const [again] = check(smallest, { model, partition: false, limits }).parts
+  if (again?.conclusion !== 'not-linearizable') return unorderedSteps(smallest, smallest)
+  return orderedSteps(model, again, extended(smallest, again.longestPrefix))
+}
+
+/** Continues an order while some operation fits, so that it ends at the answer that is wrong. */
+function extended(operations: readonly Operation[], order: readonly number[]): readonly number[] {
+  const state: FollowedState = new Map()
+  for (const id of order) for (const one of operations) if (one.id === id) follow(state, one)
+  const rest = operations.filter(({ id }) => !order.includes(id))
+  const fitting = candidates(rest).find((operation) => follow(new Map(state), operation) === null)
+  return fitting === undefined || rest.length === 1 ? order : extended(operations, [...order, fitting.id])
+}
+
+/** Lists operations by their calls, and marks those that are wrong together. */
+function unorderedSteps(operations: readonly Operation[], culprits: readonly Operation[]): Step[] {
+  const ids = new Set(culprits.map(({ id }) => id))
+  return operations.toSorted(byCall).map((operation) => {
+    const isCulprit = ids.has(operation.id)
+    return { operation, position: null, isCulprit, remark: isCulprit ? 'is part of the contradiction' : '' }
+  })
+}
+
+function orderedSteps(
+  model: ModelName,
+  { conclusion, operations }: Pick<PartVerdict, 'conclusion' | 'operations'>,
+  order: readonly number[],
+): Step[] {
+  const rest = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))
+  const state: FollowedState | null = canFollow(model) ? new Map() : null
+  const steps: Step[] = []
+  for (const id of order) {
+    const operation = rest.get(id)
+    if (operation === undefined) continue
+    rest.delete(id)
+    if (state !== null) follow(state, operation)
+    const remark = state === null ? '' : `⇒ ${stateText(state)}`
+    steps.push({ operation, position: steps.length + 1, isCulprit: false, remark })
+  }
+  // A search that was ended by a limit has refuted nothing.
+  const stuck = conclusion === 'not-linearizable' ? obstacles([...rest.values()], state) : null
+  for (const operation of rest.values()) {
+    const why = stuck?.get(operation)
+    const otherwise =
+      operation.return === Infinity ? 'had no answer, and need not have happened' : 'not reached'
+    steps.push({ operation, position: null, isCulprit: why !== undefined, remark: why ?? otherwise })
+  }
+  return steps
+}
+
+/**
+ * Finds the operations that could come next by their times: those that were called before the first of the
+ * rest had ended (Wing & Gong 1993, §3).
+ */
+function candidates(rest: readonly Operation[]): Operation[] {
+  const firstEnd = rest.reduce((first, operation) => Math.min(first, operation.return), Infinity)
+  return rest.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
+}
+
+/** Finds what stops the order, with the reasons. It prefers answers that contradict the state. */
+function obstacles(rest: readonly Operation[], state: FollowedState | null): Map<Operation, string> {
+  const next = candidates(rest)
+  const contradicting = next.flatMap((operation) => {
+    const why = state === null ? null : follow(new Map(state), operation)
+    return why === null ? [] : [[operation, why] as const]
+  })
+  return new Map(
+    contradicting.length > 0 ? contradicting : next.map((operation) => [operation, 'cannot come next']),
+  )
+}
+
+const byCall = (a: Operation, b: Operation): number => a.call - b.call
