@@ -1,4 +1,5 @@
-/** Links in the documents lead somewhere. */
+/** Links in the documents lead somewhere, and the generated page is current. */
+import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -22,6 +23,11 @@ test.each(PAGES)('%s: links lead to headings', (page) => {
     const path = target === '' ? page : join(dirname(page), target)
     if (path.endsWith('.md')) expect(anchorsOf(read(path)), `${path}#${anchor}`).toContain(anchor)
   }
+})
+
+test('docs/LIMITS.md is current; `npm run docs:limits` writes it', () => {
+  const page = execFileSync(process.execPath, [join(ROOT, 'scripts/limits-page.mjs')], { encoding: 'utf8' })
+  expect(read('docs/LIMITS.md')).toBe(page)
 })
 
 /** The anchors that GitHub gives to headings. */

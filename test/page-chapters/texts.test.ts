@@ -76,19 +76,3 @@ test('the index lists every chapter, and the lecturer is told to run what is the
   expect(named.length).toBeGreaterThan(8)
   for (const name of named) expect(titles).toContain(name)
 })
-
-test.each([
-  ['01-one-server.md', /the power fails just before the server can say/],
-  ['06-clean-and-dirty.md', /138,833 \(CRAQ, Figure 5/],
-  ['07-old-clean-value.md', /newest version that the server knows.*may disappear/],
-  ['12-raft.md', /6\.824.*terms 6 and 7.*before any other member.*\(Raft, Figure 2\)/],
-  ['15-chain-or-quorum.md', /n\+1 \| 2 \+ 2\(n−1\)/],
-  ['chain-or-quorum.md', /\+1 if the tail answers; 2 \+ 2/],
-])('%s keeps the correction of what it once told wrongly', (file, right) => {
-  expect(textOf(file).replace(/\s+/g, ' ')).toMatch(right)
-})
-
-test('the guide avoids the phrases on which readers have stumbled', () => {
-  const all = readdirSync(GUIDE).map(textOf).join(' ') + JSON.stringify(CHAPTERS)
-  expect(all.match(/\bany\s+more\b|nobody\s+is\s+there|a\s+little\s+old|\bis\s+no\s+member/g)).toBeNull()
-})

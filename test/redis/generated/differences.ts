@@ -18,7 +18,7 @@ export interface Answered {
   readonly theirs: string
 }
 
-/** The differences by a phrase of their entry in docs/REDIS.md. */
+/** The differences that docs/REDIS.md lists, by a phrase of their entry. */
 export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolean>> = {
   '`INCRBYFLOAT` and `HINCRBYFLOAT` calculate': ({ request, ours, theirs }) => {
     if (!request[0]?.endsWith('INCRBYFLOAT')) return false

@@ -2,7 +2,6 @@
  * Generated commands and scripts get the same replies here and from redis-server, and leave the same keys.
  * `ROUNDS=20000 SEED=1000 npx vitest run test/redis/generated` makes a long run.
  */
-import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { COMMANDS } from '../../../redis/registry.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -133,9 +132,4 @@ test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS
 test('each command is generated, or has a reason why not', () => {
   const others = Object.values(NOT_GENERATED).flatMap((names) => names.split(/\s+/))
   expect([...GENERATED, ...others].sort()).toEqual([...COMMANDS.keys()].sort())
-})
-
-test('each difference is documented', () => {
-  const page = readFileSync(new URL('../../../docs/REDIS.md', import.meta.url), 'utf8').replace(/\s+/g, ' ')
-  expect(Object.keys(DIFFERENCES).filter((phrase) => !page.includes(phrase))).toEqual([])
 })

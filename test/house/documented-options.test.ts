@@ -1,4 +1,4 @@
-/** The limits and defaults that the documents state are those of the code. */
+/** The options and defaults in the tables of the documents are those of the commands. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -8,49 +8,11 @@ import { getCommand } from '../../cli/commands/get.ts'
 import { managerCommand } from '../../cli/commands/manager.ts'
 import { natsGatewayCommand } from '../../cli/commands/nats-gateway.ts'
 import { serverCommand } from '../../cli/commands/server.ts'
-import { STATED_LIMITS } from './stated-limits.ts'
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
-const [KiB, MiB] = [1024, 1024 ** 2]
-const UNITS: Readonly<Record<string, number>> = {
-  KiB,
-  MiB,
-  MEBIBYTE: MiB,
-  GiB: 1024 ** 3,
-  s: 1000,
-  seconds: 1000,
-  minutes: 60_000,
-  '%': 0.01,
-}
-
-/** Computes a constant such as `64 * 1024 ** 2`. The name `A.b` means the field `b` of the constant `A`. */
-function constantIn(source: string, name: string): number {
-  const [field, owner] = name.split('.').reverse()
-  const from = owner === undefined ? '' : `const ${owner}\\b[^]*?`
-  const pattern = `${from}\\b${field}(?:: \\w+)? ?(?:[:=]|\\?\\?) (\\d\\w*(?:\\.\\d+)?(?: \\*+ \\w+)*)`
-  const factors = new RegExp(pattern).exec(source)?.[1] ?? expect.fail(`the file does not define ${name}`)
-  return factors.split(' * ').reduce((product, factor) => {
-    const [base = '', power = '1'] = factor.replaceAll('_', '').split(' ** ')
-    return product * (UNITS[base] ?? Number(base)) ** Number(power)
-  }, 1)
-}
-
 /** Removes the commas of thousands, and line breaks. */
 const plain = (text: string): string => text.replace(/(?<=\d),(?=\d{3}(?!\.?\d))/g, '').replace(/\s+/g, ' ')
-
-test.each(Object.entries(STATED_LIMITS))('%s states the limits of the code', (page, files) => {
-  const said = plain(read(page))
-  const sentences = Object.entries(files).flatMap(([file, texts]) =>
-    texts.map((text) =>
-      text.replace(/\{([\w.]+)\}(?= ?(\w+|%)?)/g, (_, name: string, unit = '') =>
-        String(constantIn(read(file), name) / (UNITS[unit] ?? 1)),
-      ),
-    ),
-  )
-  const isSaid = (text: string) => new RegExp(`(?<!\\d)${text.replace(/[^\w ]/g, '\\$&')}(?!\\d)`).test(said)
-  expect(sentences.filter((text) => !isSaid(text))).toEqual([])
-})
 
 /** The commands by the names that the tables give them. */
 const COMMANDS: Readonly<Record<string, CommandModule>> = {

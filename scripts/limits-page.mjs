@@ -1,0 +1,134 @@
+// Prints docs/LIMITS.md with the values that the code has now. `npm run docs:limits` writes the page.
+// A constant is found by its name anywhere below a folder, so it may move there without a change here.
+
+import { filesBelow, readArguments, readSource } from './source-files.mjs'
+import { syntaxOf } from './syntax.mjs'
+
+/** The sections of the page. A row has a folder, the name of a constant or field in it, and its meaning. */
+const SECTIONS = {
+  'Keys, values and requests': [
+    ['protocol', 'KEY_BYTES_MAX', 'a key'],
+    ['protocol', 'VALUE_BYTES_MAX', 'a value; also all values that a transaction writes, and all that it reads'],
+    ['protocol', 'READ_BYTES_MAX', 'all values of one `getMany`'],
+    ['protocol', 'COMMAND_KEY_BYTES_MAX', 'all keys of one command or transaction'],
+    ['protocol', 'COUNTED_KEY_BYTES_MIN', 'the least that each of those keys counts'],
+    ['chain', 'writesPerEntryMax', 'items that one write may change'],
+    ['chain', 'scanLimitMax', 'keys in one page of a scan'],
+    ['chain', 'changesPageBytes', 'the size at which a page of changes ends'],
+    ['client', 'TIMEOUT_MS_MAX', 'the longest timeout of an operation, with its retries'],
+  ],
+  'Each chain': [
+    ['chain', 'dirtyEntriesMax', 'uncommitted writes; further ones are answered `OVERLOADED` (backpressure)'],
+    ['chain', 'dirtyBytesMax', 'the size of those writes'],
+    ['chain', 'waitingReadsMax', 'reads that wait at one replica'],
+    ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
+    ['chain', 'sessionsMax', 'client sessions'],
+    ['chain', 'sessionResultsMax', 'results that are kept for one session'],
+    ['chain', 'resultBytesMax', 'the results of all sessions'],
+    ['chain', 'sessionIdleMs', 'the time after which an idle session ends'],
+    ['chain', 'delegationsMax', 'delegations of keys to client caches, at one replica'],
+    ['chain', 'delegationMs', 'the time for which a client may answer reads of a delegated key'],
+    ['chain', 'stallMs', 'the silence after which a neighbour is reported as suspect'],
+    ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the store'],
+  ],
+  'The native protocol': [
+    ['protocol', 'frameBytesMax', 'the payload of a frame'],
+    ['protocol', 'queueBytesMax', 'data that waits for one peer'],
+    ['protocol', 'CLIENT_MESSAGES_MAX', 'requests of a client in one payload'],
+    ['protocol', 'CHAIN_MESSAGES_MAX', 'messages of a server in one payload'],
+    ['protocol', 'PAYLOAD_ITEMS_MAX', 'the items of all lists in one payload'],
+    ['protocol', 'CONFIG_BYTES_MAX', 'the configuration of a chain'],
+    ['transport', 'CONNECTIONS_MAX', 'connections of a process'],
+    ['transport', 'HANDSHAKES_MAX', 'unfinished TLS handshakes'],
+    ['transport', 'HELLO_TIMEOUT_MS', 'the time for the first message of a connection'],
+    ['transport', 'FRAME_TIMEOUT_MS', 'the time in which a frame must end'],
+  ],
+  'The Redis listener': [
+    ['redis', 'connectionsMax', 'connections'],
+    ['redis', 'connectionsPerAddressMax', 'connections from one address'],
+    ['redis', 'loginTimeoutMs', 'the time for a login'],
+    ['redis', 'requestBytesMax', 'a request'],
+    ['redis', 'inputBytesMax', 'the incomplete and waiting requests of all connections'],
+    ['redis', 'outputPauseBytes', 'unread replies at which the requests of a connection wait'],
+    ['redis', 'pipelineBytesMax', 'requests that are taken from a client that does not read its replies'],
+    ['redis', 'outputBytesMax', 'unread messages at which a subscriber is disconnected'],
+    ['redis', 'SUBSCRIPTIONS_MAX', 'subscriptions of each kind on one connection'],
+    ['redis', 'PATTERN_BYTES_MAX', 'a pattern'],
+    ['redis', 'PREFIXES_MAX', 'prefixes that one connection tracks'],
+    ['redis', 'trackedBytesMax', 'the memory for tracked keys'],
+    ['redis', 'SCRIPT_MS_MAX', 'the CPU time of all scripts of one request'],
+  ],
+  'The coordinators': [
+    ['coordinator', 'SESSIONS_MAX', 'sessions of the ensemble'],
+    ['protocol', 'PACKET_BYTES_MOST', 'the largest value of `jute.maxbuffer`'],
+    ['coordinator', 'multiReadBytesMax', 'the answer to one `multiRead`'],
+    ['coordinator', 'watchMemoryMax', 'the memory for the watches of all connections'],
+    ['coordinator', 'pendingBytesPause', 'unanswered requests at which a connection is no longer read'],
+    ['coordinator', 'OUTPUT_BYTES_MAX', 'unsent data at which a connection is closed'],
+    ['coordinator', 'GREETING_MS', 'the time for the first packet of a connection'],
+    ['coordinator', 'SNAPSHOT_ENTRIES', 'log entries after which a snapshot is taken'],
+    ['coordinator', 'SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
+  ],
+  'Users and the NATS gateway': [
+    ['runtime', 'GRANTS_MAX', 'grants of one user'],
+    ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],
+    ['cli/nats-gateway', 'AT_WORK_MAX', 'requests that a gateway works on'],
+  ],
+}
+
+const UNITS = [
+  [/bytes|memory/i, { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024, bytes: 1 }],
+  [/_MS(_|$)|Ms([A-Z]|$)/, { min: 60_000, s: 1000, ms: 1 }],
+]
+
+const { root } = readArguments()
+const folders = new Map()
+
+const sections = Object.entries(SECTIONS).map(([title, rows]) => {
+  const lines = rows.map(([folder, name, what]) => `| ${what} | ${textOf(name, valueIn(folder, name))} | \`${name}\` |`)
+  return [`## ${title}`, '', '| What | Limit | Name in the code |', '| --- | --- | --- |', ...lines].join('\n')
+})
+console.log(`# Limits
+
+\`npm run docs:limits\` writes this page from the code. Where an option changes a limit, this is its default.
+[ERRORS](ERRORS.md), [REDIS](REDIS.md), [COORDINATOR](COORDINATOR.md) and [SECURITY](SECURITY.md) say what happens at a limit.
+
+${sections.join('\n\n')}`)
+
+/** @throws unless the folder gives this name exactly one value. */
+function valueIn(folder, name) {
+  if (!folders.has(folder)) {
+    const paths = filesBelow({ root, folder, matches: /\.ts$/ })
+    folders.set(folder, paths.map((path) => ({ path, source: readSource(root, path) })))
+  }
+  const values = new Set()
+  for (const { path, source } of folders.get(folder)) {
+    if (!source.includes(name)) continue
+    const constants = new Map()
+    const found = []
+    syntaxOf(path, source).visit({
+      VariableDeclarator: ({ id, init }) => constants.set(id.name, init),
+      Property: ({ key, value }) => key.name === name && found.push(value),
+    })
+    for (const node of [constants.get(name), ...found]) values.add(computed(node, constants))
+  }
+  values.delete(Number.NaN)
+  if (values.size === 1) return [...values][0]
+  throw new Error(`${folder}/ has ${values.size} values for ${name}: mend its row in scripts/limits-page.mjs`)
+}
+
+/** Computes an expression such as `64 * MiB`. @returns NaN if it is not a product or power of constants. */
+function computed(node, constants) {
+  if (typeof node?.value === 'number') return node.value
+  if (node?.type === 'Identifier') return computed(constants.get(node.name), constants)
+  if (node?.type !== 'BinaryExpression') return Number.NaN
+  const [left, right] = [computed(node.left, constants), computed(node.right, constants)]
+  return { '*': left * right, '**': left ** right }[node.operator] ?? Number.NaN
+}
+
+/** Writes a value in the largest unit that divides it. The name tells a size from a time and a count. */
+function textOf(name, value) {
+  const units = UNITS.find(([pattern]) => pattern.test(name))?.[1] ?? { '': 1 }
+  const [unit, size] = Object.entries(units).find(([, size]) => value % size === 0)
+  return `${(value / size).toLocaleString('en')} ${unit}`.trim()
+}
