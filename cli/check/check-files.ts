@@ -55,7 +55,7 @@ async function checkFile(file: string, options: CheckFilesOptions): Promise<Conc
   if (history.isTruncated)
     note(`${name}: the last line is cut off and was left out: the recording ended early`)
   const began = performance.now()
-  const verdict = judge(history, options)
+  const verdict = verdictOn(history, options)
   const seconds = (performance.now() - began) / 1000
   if (options.json) sayJson(jsonOf(name, verdict, history.nilReads, seconds))
   else for (const line of verdictLines(name, verdict, history.nilReads, seconds)) say(line)
@@ -63,7 +63,7 @@ async function checkFile(file: string, options: CheckFilesOptions): Promise<Conc
   return verdict.conclusion
 }
 
-function judge(history: History, options: CheckFilesOptions): Verdict {
+function verdictOn(history: History, options: CheckFilesOptions): Verdict {
   const progress = new SearchProgress()
   const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {

@@ -5,7 +5,7 @@ import { flag, flagOn, numberOr, several, text } from '../option-kinds.ts'
 
 export const checkCommand = command({
   command: 'check <files..>',
-  describe: 'Judge a recorded history: is it linearizable?',
+  describe: 'Check a recorded history: is it linearizable?',
   positionals: {
     files: several('Histories; - is standard input'),
   },

@@ -18,7 +18,7 @@ export const readOptions = {
   'read-policy': {
     choices: READ_POLICIES,
     default: 'spread' as const,
-    describe: 'Replicas that answer: all in turn, the fastest, only the tail, or any but the tail',
+    describe: 'Replicas that answer: all (round-robin), the fastest, only the tail, or any but the tail',
   },
 } as const
 

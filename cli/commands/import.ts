@@ -21,7 +21,7 @@ export const importCommand = command({
   positionals: { file: required('File to read, or - for standard input') },
   options: {
     ...outstandingOption,
-    'skip-bad': flag('Report wrong lines, or keys of an RDB file that have no place here, and do not fail'),
+    'skip-bad': flag('Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail'),
     'from-line': textOr('1', 'Begin with this line, or key of an RDB file'),
     db: text('For an RDB file: import only this database. Default: all, each into the one of its number'),
     follow: { type: 'boolean', hidden: true },
@@ -39,7 +39,7 @@ export const importCommand = command({
     'Each line is acknowledged by its whole chain; of lines with the same key the last one wins.',
     'When it ends early, it says from which line on to go on. To import lines again does no harm: it stores the same values again',
     '(at least once), over whatever was written meanwhile.',
-    'An RDB file is checked as a whole before anything is stored. Keys that have no place here are named, and the exit status is 1.',
+    'An RDB file is checked as a whole before anything is stored. Keys that cannot be stored here are named, and the exit status is 1.',
   ].join(' '),
   handler: async (args) => {
     const outstandingMax = toWhole(args.outstanding, '--outstanding', 1)

@@ -20,7 +20,7 @@ const KEYS_PER_PAUSE = 1000
 const FATES: readonly (readonly [Fate, string])[] = [
   ['stored', 'to store'],
   ['expired', 'expired'],
-  ['refused', 'without a place here'],
+  ['refused', 'cannot be stored'],
   ['unwanted', 'not asked for'],
 ]
 
@@ -41,7 +41,7 @@ export function checkRdb({ fd, name }: { fd: number; name: string }, selection: 
 }
 
 /**
- * Stores what a checked file holds, and names everything that has no place in this store.
+ * Stores what a checked file holds, and names everything that cannot be stored here.
  *
  * @throws if a key could not be stored, or something was left out.
  */
@@ -86,5 +86,5 @@ export async function importRdb(client: Client, records: RdbRecords, options: Op
     exitAfter(signal)
   }
   if (leftOutCount > 0 && !skipBad)
-    throw new Error('everything else is stored, but what is named above has no place here')
+    throw new Error('everything else is stored, but what is named above cannot be stored here')
 }

@@ -7,7 +7,7 @@ const NAMED_MAX = 100
 function listed(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, NAMED_MAX)
   if (leftOut.length > NAMED_MAX) lines.push(`and ${leftOut.length - NAMED_MAX} more`)
-  return `this has no place here:\n${lines.map((line) => `  ${line}`).join('\n')}`
+  return `this cannot be stored here:\n${lines.map((line) => `  ${line}`).join('\n')}`
 }
 
 /** Ends an import that is complete. @throws something was left out. */

@@ -1,4 +1,4 @@
-/** Says why a key of Redis has no place in this store. */
+/** Says why a key of Redis cannot be stored here. */
 import {
   type CollectionType,
   isReserved,
@@ -15,7 +15,7 @@ import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
 /** Bytes that the key of each part has beside the key of its collection, up to and with its letter. */
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
-/** Bytes between the letter of a part and the name of its member: a place, a score, or a number in a list. */
+/** Bytes between the letter of a part and the name of its member: a position, a score, or a number in a list. */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   hash: POSITION_BYTES,
   set: POSITION_BYTES,
@@ -29,7 +29,7 @@ const MEMBER_BYTES_MAX = VALUE_BYTES_MAX - rootToBytes({ type: 'hash', born: NO_
 /** Returns the name of a key in this store, which begins with the prefix of its database. */
 export const keyInStore = ({ database, key }: RdbKey): Key => asKey(areaOf(database) + key.toString('latin1'))
 
-/** Checks all of a key but its members. @returns null: it has a place here. */
+/** Checks all of a key but its members. @returns null: it can be stored. */
 export function refusalOfKey(item: RdbKey): string | null {
   const { database, value } = item
   if (database >= DATABASES) return `this store has only the databases 0 to ${DATABASES - 1}`
@@ -47,7 +47,7 @@ export function refusalOfKey(item: RdbKey): string | null {
   return isRoot(value.value) ? 'its value begins with eight bytes that are reserved' : null
 }
 
-/** Checks a member of a collection. @returns null: it has a place here. */
+/** Checks a member of a collection. @returns null: it can be stored. */
 export function refusalOfMember(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
   if (expiresAt !== undefined) return FIELDS_EXPIRE

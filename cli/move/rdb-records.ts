@@ -26,7 +26,7 @@ interface Step {
   /** Number of the key. */
   readonly number: number
   readonly record?: ImportRecord
-  /** Names what has no place in this store, and says why. */
+  /** Names what cannot be stored here, and says why. */
   readonly leftOut?: string
 }
 

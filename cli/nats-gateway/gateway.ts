@@ -284,18 +284,18 @@ class FeedPublisher {
 
   #publish(changes: readonly Change[]): void {
     const { client, cluster } = this.#options
-    const places = new Map<string, number>()
+    const positions = new Map<string, number>()
     for (const change of changes) {
       const { chain, epoch, seq } = change
       // JetStream drops a message whose id it knows. Other clusters may share the stream, and a seq may
       // return after a reset of the chain, so both are part of the id.
       const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
-      const place = places.get(entry) ?? 0
-      places.set(entry, place + 1)
+      const position = positions.get(entry) ?? 0
+      positions.set(entry, position + 1)
       const json = changeJson(change)
       const [one = json] = withoutLong([json], payloadMax(this.#connection) - 1024)
       const named = headers()
-      named.set('Nats-Msg-Id', `${entry}.${place}`)
+      named.set('Nats-Msg-Id', `${entry}.${position}`)
       this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(one)), {
         headers: named,
       })

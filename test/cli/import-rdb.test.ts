@@ -134,7 +134,7 @@ describe('import', () => {
     ['redis-8.6', [VECTORS]],
     ['redis-8.8', [VECTORS, ...ARRAYS]],
     ['valkey-9.1', []],
-  ])('stores a file of %s, and names all that has no place here', async (name, more) => {
+  ])('stores a file of %s, and names all that cannot be stored here', async (name, more) => {
     await fill(real.port, [
       'HSET small-persisted a 1',
       'HSET large-persisted a 1 b 2 c 3 d 4 e 5',
@@ -144,7 +144,7 @@ describe('import', () => {
     ])
     const ended = await run(fixture(`${name}.rdb`))
     expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...more].sort())
-    expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} without a place`)
+    expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} cannot be stored`)
     expect(ended.status).toBe(1)
     expect(await stateAt(solo.listener.port)).toEqual(await stateAt(real.port))
   })

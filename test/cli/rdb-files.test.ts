@@ -37,15 +37,15 @@ const STRING = [0, 1, 97, 1, 98]
 
 describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   const bytes = fixture(name)
-  const places = Array.from({ length: bytes.length }, (_, i) => i).filter((i) => i % 29 === 0)
+  const positions = Array.from({ length: bytes.length }, (_, i) => i).filter((i) => i % 29 === 0)
 
   test('is refused wherever it is cut off', () => {
-    for (const at of [...places, bytes.length - 8, bytes.length - 1])
+    for (const at of [...positions, bytes.length - 8, bytes.length - 1])
       expect(() => read(bytes.subarray(0, at)), `${at}`).toThrow(RdbError)
   })
 
   test('is refused wherever a bit is changed', () => {
-    for (const at of places) {
+    for (const at of positions) {
       const changed = Buffer.from(bytes)
       changed[at] = (changed[at] ?? 0) ^ (1 << (at % 8))
       expect(() => read(changed), `${at}`).toThrow(RdbError)

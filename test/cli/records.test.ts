@@ -110,7 +110,7 @@ describe('the importer', () => {
     }
   }
 
-  const turn = () => new Promise((resolve) => setImmediate(resolve))
+  const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
   test('keeps no more than so many outstanding', async () => {
     const store = new HeldStore()
@@ -118,14 +118,14 @@ describe('the importer', () => {
     await importer.put(1, record('a'))
     await importer.put(2, record('b'))
     const third = importer.put(3, record('c'))
-    await turn()
+    await nextIteration()
     expect(store.keys).toEqual(['a', 'b'])
     store.waiting[1]?.end()
     await third
     expect(store.keys).toEqual(['a', 'b', 'c'])
     expect(importer.storedBelow).toBe(1)
     store.waiting[0]?.end()
-    await turn()
+    await nextIteration()
     expect(importer.storedBelow).toBe(3)
     store.waiting[2]?.end()
     await importer.drain()
@@ -137,7 +137,7 @@ describe('the importer', () => {
     const importer = new Importer(store.client, { outstandingMax: 10, outstandingBytesMax: 1 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('b'))
-    await turn()
+    await nextIteration()
     expect(store.keys).toEqual(['a'])
     store.waiting[0]?.end()
     await second
@@ -151,7 +151,7 @@ describe('the importer', () => {
     const importer = new Importer(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('a'))
-    await turn()
+    await nextIteration()
     expect(store.keys).toEqual(['a'])
     store.waiting[0]?.end()
     await second
@@ -180,7 +180,7 @@ describe('the importer', () => {
       }
       const importer = new Importer(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
       for (const [i, key] of ['a1', 'b1', 'a2', 'b2'].entries()) await importer.put(i + 1, record(key))
-      await turn()
+      await nextIteration()
       for (const { end } of store.waiting) end()
       await importer.drain()
       expect(groups).toEqual(['a1,a2', 'b1,b2'])

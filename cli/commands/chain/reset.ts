@@ -33,7 +33,7 @@ export const resetCommand = command({
   epilogue: [
     'A chain never goes on without its last serving member: only that one is sure to hold every acknowledged write. Where it is gone',
     'for good, this command makes another server the only member, with whatever it holds. ACKNOWLEDGED WRITES MAY BE LOST.',
-    'It is refused while a member of the chain lives. Try to start the old members first: they come back by themselves.',
+    'It is refused while a member of the chain is alive. Try to start the old members first: they come back by themselves.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, yes } = args
