@@ -8,7 +8,11 @@ import { syntaxOf } from './syntax.mjs'
 const SECTIONS = {
   'Keys, values and requests': [
     ['protocol', 'KEY_BYTES_MAX', 'a key'],
-    ['protocol', 'VALUE_BYTES_MAX', 'a value; also all values that a transaction writes, and all that it reads'],
+    [
+      'protocol',
+      'VALUE_BYTES_MAX',
+      'a value; also all values that a transaction writes, and all that it reads',
+    ],
     ['protocol', 'READ_BYTES_MAX', 'all values of one `getMany`'],
     ['protocol', 'COMMAND_KEY_BYTES_MAX', 'all keys of one command or transaction'],
     ['protocol', 'COUNTED_KEY_BYTES_MIN', 'the least that each of those keys counts'],
@@ -85,8 +89,12 @@ const { root } = readArguments()
 const folders = new Map()
 
 const sections = Object.entries(SECTIONS).map(([title, rows]) => {
-  const lines = rows.map(([folder, name, what]) => `| ${what} | ${textOf(name, valueIn(folder, name))} | \`${name}\` |`)
-  return [`## ${title}`, '', '| What | Limit | Name in the code |', '| --- | --- | --- |', ...lines].join('\n')
+  const lines = rows.map(
+    ([folder, name, what]) => `| ${what} | ${textOf(name, valueIn(folder, name))} | \`${name}\` |`,
+  )
+  return [`## ${title}`, '', '| What | Limit | Name in the code |', '| --- | --- | --- |', ...lines].join(
+    '\n',
+  )
 })
 console.log(`# Limits
 
@@ -99,7 +107,10 @@ ${sections.join('\n\n')}`)
 function valueIn(folder, name) {
   if (!folders.has(folder)) {
     const paths = filesBelow({ root, folder, matches: /\.ts$/ })
-    folders.set(folder, paths.map((path) => ({ path, source: readSource(root, path) })))
+    folders.set(
+      folder,
+      paths.map((path) => ({ path, source: readSource(root, path) })),
+    )
   }
   const values = new Set()
   for (const { path, source } of folders.get(folder)) {

@@ -21,7 +21,9 @@ export const importCommand = command({
   positionals: { file: required('File to read, or - for standard input') },
   options: {
     ...outstandingOption,
-    'skip-bad': flag('Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail'),
+    'skip-bad': flag(
+      'Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail',
+    ),
     'from-line': textOr('1', 'Begin with this line, or key of an RDB file'),
     db: text('For an RDB file: import only this database. Default: all, each into the one of its number'),
     follow: { type: 'boolean', hidden: true },
