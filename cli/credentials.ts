@@ -1,6 +1,6 @@
 /** Logins of commands: as a user or, with the cluster's secret, as a process of the cluster. */
 
-import { basicAuthorization, memberAuthorization } from '../runtime/security/basic-authorization.ts'
+import { basicAuthorization, memberAuthorization } from '../transport/basic-authorization.ts'
 import { readOptionFile, UsageError } from './arguments.ts'
 import { text } from './option-kinds.ts'
 import { type SecretArguments, secretOf, secretOption } from './secret-option.ts'

@@ -1,5 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
-import { NODE_ARGS } from '../../runtime/node-args.ts'
+import { NODE_ARGS } from '../../sim/local-cluster/node-args.ts'
 import { builtFile } from '../systems/own-program.ts'
 import type { LoadMessage } from './load-process.ts'
 import type { LoadResult, LoadTask } from './task.ts'

@@ -35,8 +35,8 @@ import {
   type ConnectionEvents,
   type ListenerPorts,
 } from './client-connection.ts'
+import { ConnectionPlaces } from './connection-slots.ts'
 import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
-import { ConnectionPlaces } from './places.ts'
 import type { ServerView } from './server-view.ts'
 import { ListenerTraffic } from './traffic.ts'
 

@@ -11,12 +11,12 @@ import type { Durability } from '../../protocol/cluster.ts'
 import { parseJson, type Schema } from '../../protocol/json.ts'
 import type { Replication } from '../../protocol/replication.ts'
 import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../../protocol/status.ts'
-import { NODE_ARGS } from '../../runtime/node-args.ts'
-import { memberAuthorization } from '../../runtime/security/basic-authorization.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { closeToOthers } from '../../runtime/storage/private-files.ts'
+import { memberAuthorization } from '../../transport/basic-authorization.ts'
 import { freePorts } from './free-ports.ts'
 import { LocalProcess } from './local-process.ts'
+import { NODE_ARGS } from './node-args.ts'
 
 /** The host on which a process runs, as the others and the parent dial it. */
 export interface LocalSite {

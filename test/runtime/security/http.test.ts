@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { MEMBER, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
-import { basicAuthorization, memberAuthorization } from '../../../runtime/security/basic-authorization.ts'
 import type { Claim } from '../../../runtime/security/logins.ts'
+import { basicAuthorization, memberAuthorization } from '../../../transport/basic-authorization.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const asked: Claim[] = []

@@ -1,7 +1,7 @@
 /** Makes the header `authorization` (RFC 7617) for clients of http listeners. */
 
-import { MEMBER } from '../../protocol/access.ts'
-import type { Credentials } from '../../transport/node-scram.ts'
+import { MEMBER } from '../protocol/access.ts'
+import type { Credentials } from './node-scram.ts'
 
 export const basicAuthorization = ({ user, password }: Credentials): string =>
   `Basic ${Buffer.from(`${user}:${password}`, 'utf8').toString('base64')}`
