@@ -94,8 +94,8 @@ export const protocolVersionOf = (of: { readonly protocolVersion?: number }): nu
   of.protocolVersion ?? FIRST_VERSION
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 
-/** Returns the members after one iteration of their chain, in which the head becomes the tail. */
-export const turned = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
+/** Returns the members after one rotation of their chain, in which the head becomes the tail. */
+export const rotated = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
 
 /** Returns the member before `server`. The head and non-members have none. */
 export function predecessorOf(config: ChainConfig, server: ServerId): Member | null {

@@ -3,8 +3,8 @@ import type { Logger } from './logger.ts'
 const LINES_PER_SECOND = 100
 
 /**
- * Logs why connections were closed, but only a limited number of lines, because strangers must not be able to
- * fill a disk. The next line says how many are missing.
+ * Logs why connections were closed, but only a limited number of lines, because unauthenticated clients must
+ * not be able to fill a disk. The next line says how many are missing.
  *
  * @example
  * const onProtocolError = closedLines(logger, 'connection closed: not our protocol')

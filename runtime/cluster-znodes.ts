@@ -41,7 +41,7 @@ export const TREE = '/catenary'
 export const PATHS = {
   cluster: '/catenary/cluster',
   servers: '/catenary/servers',
-  lives: '/catenary/lives',
+  incarnations: '/catenary/lives',
   chains: '/catenary/chains',
   manager: '/catenary/manager',
   drain: '/catenary/drain',
@@ -53,7 +53,7 @@ export const PATHS = {
 
 export const serverPath = (server: string) => `${PATHS.servers}/${server}`
 export const incarnationPath = (server: string, incarnation: number) =>
-  `${PATHS.lives}/${server}-${incarnation}`
+  `${PATHS.incarnations}/${server}-${incarnation}`
 export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
 export const syncedPath = (chain: string) => `${chainPath(chain)}/synced`
 export const reportPath = (chain: string, server: string) => `${syncedPath(chain)}/${server}`

@@ -2,7 +2,7 @@ import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinato
 import type { Timers } from '../protocol/timers.ts'
 import type { Logger } from './logger.ts'
 
-/** What the control plane's part of a process takes from the world: the real one, or the simulator's. */
+/** What a process needs in order to talk to the coordinators. Node.js provides it, or the simulator. */
 export interface ControlPorts {
   /** A session of its own. */
   readonly openSession: (options: CoordinatorOptions) => CoordinatorClient

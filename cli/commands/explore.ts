@@ -18,7 +18,7 @@ const options = {
     'chain, move: strong reads that may have to ask the tail; reads that are answered at once are always checked. Default: 1; for a move, 0',
   ),
   joins: numberOr(CHAIN_SCOPE.joins, 'chain: spare servers, which join'),
-  turns: numberOr(0, 'chain: places that the head moves, by order of an operator'),
+  rotations: numberOr(0, 'chain: positions that the head moves, by order of an operator'),
   partitions: numberOr(0, 'chain: living servers that are cut off from the coordinator'),
   restarts: numberOr(0, 'chain: crashed or cut-off servers that come back'),
   hasty: numberOr(0, 'chain, move: retries of servers that come too early'),
@@ -61,7 +61,7 @@ const LIMIT_OPTIONS = ['depth', 'minutes', 'states', 'json', 'fault']
 const CHAIN_AND_MOVE_OPTIONS = ['members', 'writes', 'reads', 'crashes', 'hasty', 'every-order'] as const
 /** The options that describe the scope of each model. */
 const SCOPE_OPTIONS: Readonly<Record<Arguments['what'], readonly (keyof typeof options)[]>> = {
-  chain: [...CHAIN_AND_MOVE_OPTIONS, 'joins', 'turns', 'partitions', 'restarts', 'snapshots', 'holds'],
+  chain: [...CHAIN_AND_MOVE_OPTIONS, 'joins', 'rotations', 'partitions', 'restarts', 'snapshots', 'holds'],
   move: [...CHAIN_AND_MOVE_OPTIONS, 'targets', 'moves', 'retries', 'power-cuts'],
   raft: ['members', 'crashes', 'entries', 'campaigns', 'heartbeats', 'network'],
 }
@@ -132,7 +132,7 @@ function chainScope(argv: Arguments) {
   return {
     members,
     joins,
-    turns: wholeWithin(argv.turns, '--turns', 0, members - 1),
+    rotations: wholeWithin(argv.rotations, '--rotations', 0, members - 1),
     writes: wholeWithin(argv.writes ?? CHAIN_SCOPE.writes, '--writes', 0, 9),
     reads: wholeWithin(argv.reads ?? CHAIN_SCOPE.reads, '--reads', 0, 9),
     crashes: wholeWithin(argv.crashes, '--crashes', 0, 9),

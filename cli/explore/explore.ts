@@ -23,11 +23,11 @@ export function exploreChain(
   limits: ExploreLimits,
   broken: BrokenRule | null,
 ): Promise<void> {
-  const { members, writes, reads, crashes, joins, turns, partitions, restarts, hasty, holds, snapshots } =
+  const { members, writes, reads, crashes, joins, rotations, partitions, restarts, hasty, holds, snapshots } =
     scope
   const parts = [
     `a chain of ${members}`,
-    ...counted({ write: writes, read: reads, crash: crashes, join: joins, turn: turns }),
+    ...counted({ write: writes, read: reads, crash: crashes, join: joins, rotation: rotations }),
     ...counted({ partition: partitions, restart: restarts, 'early retry': hasty }),
     ...(snapshots ? ['snapshots'] : []),
     boundOf(holds),

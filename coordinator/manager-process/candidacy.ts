@@ -1,4 +1,4 @@
-/** A manager's place in the election, for the life of one session. */
+/** A manager's candidacy in the election, for as long as one session lasts. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { becomeLeader } from '../../client/recipes/election.ts'
@@ -24,7 +24,7 @@ export class Candidacy {
   }
 
   /**
-   * Tells whether this manager leads. If it does not, it waits for its turn in the background.
+   * Tells whether this manager leads. If it does not, it waits in the background until it is elected.
    *
    * @throws {CoordinatorError} once for each election that has failed. The next call begins another one.
    */

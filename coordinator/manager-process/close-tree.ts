@@ -11,9 +11,9 @@ interface ClosedTree {
 }
 
 /**
- * Gives this znode and every znode below it this access list. It works from the top down: strangers can
- * create nothing below a closed znode, so that none of theirs is overlooked. Where nothing has to be changed,
- * it only looks.
+ * Gives this znode and every znode below it this access list. It works from the top down: unauthenticated
+ * clients can create nothing below a closed znode, so that none of theirs is overlooked. Where nothing has to
+ * be changed, it only looks.
  *
  * @throws {CoordinatorError} the connection broke: what was done stays done.
  */

@@ -1,8 +1,8 @@
 /**
- * ZooKeeper lets everybody set quotas on every tree: `/zookeeper/quota` is open to the world. A stranger who
- * limits `/catenary` can stop everything that the cluster wants to write there. So the cluster allows no
- * quota on its tree, and keeps the znode for it closed. It uses only ZooKeeper's own means, which Apache
- * ZooKeeper has as well.
+ * ZooKeeper lets everybody set quotas on every tree: `/zookeeper/quota` is open to the world. An
+ * unauthenticated client who limits `/catenary` can stop everything that the cluster wants to write there. So
+ * the cluster allows no quota on its tree, and keeps the znode for it closed. It uses only ZooKeeper's own
+ * means, which Apache ZooKeeper has as well.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -16,7 +16,7 @@ export const CLUSTER_QUOTA = `${QUOTAS}/catenary`
  * that has a child.
  */
 const KEPT = 'kept'
-/** Number of tries: a stranger may delete the znode before it has its child. */
+/** Number of tries: an unauthenticated client may delete the znode before it has its child. */
 const TRIES_MAX = 20
 
 interface GuardedQuota {
@@ -48,7 +48,8 @@ export async function guardQuota(client: CoordinatorClient, acl: readonly Acl[])
 }
 
 /**
- * Creates a znode where it is missing. It looks first: a stranger may have closed the parent, or limited it.
+ * Creates a znode where it is missing. It looks first: an unauthenticated client may have closed the parent,
+ * or limited it.
  */
 async function ensure(client: CoordinatorClient, path: string, acl: readonly Acl[]): Promise<void> {
   if ((await client.exists(path)) !== null) return

@@ -2,12 +2,12 @@ import {
   type ChainConfig,
   isUnused,
   type Member,
+  rotated,
   servingMembers,
-  turned,
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { joinRanges, slotsIn } from '../../protocol/slots.ts'
-import { isLive, isStranger, type ManagerView, type Proposal, validReport } from './view.ts'
+import { isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
  * Checks a proposal once more against the rules, from the outside: it looks at the two configurations and the
@@ -30,7 +30,7 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   invariant('EpochFence', seeds || after.epoch === (before?.epoch ?? 0) + 1, () => story(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
-    const isOurs = registration === undefined || !isStranger(view, registration)
+    const isOurs = registration === undefined || !isOfOtherCluster(view, registration)
     invariant('OneCluster', isOurs, () => `${server} holds data of another cluster: ${story(proposal)}`)
   }
   if (!before || seeds) {
@@ -74,18 +74,18 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
   invariant('OneOwner', sameMembers, () => `members change with the slots: ${story(proposal)}`)
 }
 
-/** The order only changes by a turn, and a dropped member is dead or has stopped answering. */
+/** The order only changes by a rotation, and a dropped member is dead or has stopped answering. */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
   const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
-  const isTurn =
+  const isRotation =
     before.yielding === true &&
     before.members.every((member) => validReport(reports, before, member) !== null) &&
-    JSON.stringify(after.members) === JSON.stringify(turned(before.members))
-  invariant('UpdatePropagation', inOrder || isTurn, () => `members changed places: ${story(proposal)}`)
+    JSON.stringify(after.members) === JSON.stringify(rotated(before.members))
+  invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
     if (remaining.includes(member) || !isLive(view, member)) continue
     const said = validReport(reports, before, member)?.state
@@ -102,8 +102,8 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
 }
 
 /**
- * Whether a serving member returns in a new incarnation while no serving member lives. Only in this case does
- * a member serve without a handoff.
+ * Whether a serving member returns in a new incarnation while no serving member is alive. Only in this case
+ * does a member serve without a handoff.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)

@@ -4,8 +4,9 @@
  * A move is worth its cost only if the members then suit their chain better (`strainOf`). What one chain
  * gains there, the whole cluster gains: the sum over all servers of the squares of their members, bytes,
  * heads and tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never
- * go back while the chains keep their sizes. A head may need several turns of its chain. After each turn the
- * manager chooses the best move again. That move gains at least as much as the remaining turns would.
+ * go back while the chains keep their sizes. A head may need several rotations of its chain. After each
+ * rotation the manager chooses the best move again. That move gains at least as much as the remaining
+ * rotations would.
  */
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
@@ -49,7 +50,7 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
     const better = (servers: readonly ServerId[]) =>
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = replacements(view, state, load, config, better)
-    if (!state.rotationBackoffs.has(config.chain)) candidates.push(...turns(view, config, better))
+    if (!state.rotationBackoffs.has(config.chain)) candidates.push(...rotations(config, better))
     load.add(config)
     for (const candidate of candidates)
       if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
@@ -60,9 +61,9 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
 type Better = (servers: readonly ServerId[]) => number[]
 
 /**
- * A spare server takes the place of a member. That copies the data of a chain, so it must use more zones,
+ * A spare server replaces a member. That copies the data of a chain, so it must use more zones,
  * or spread members or bytes more evenly. Of all spares in a zone, the one with the least work is the best
- * for every place.
+ * for every position.
  */
 function replacements(
   view: ManagerView,
@@ -87,8 +88,8 @@ function replacements(
   return candidates
 }
 
-/** The chain turns, perhaps several times, until the right member is the head. */
-function turns(_view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
+/** The chain rotates, perhaps several times, until the right member is the head. */
+function rotations(config: ChainConfig, better: Better): Candidate[] {
   const servers = serversOf(config)
   return servers.flatMap((head, steps) => {
     const gain = better([...servers.slice(steps), ...servers.slice(0, steps)])
@@ -97,9 +98,9 @@ function turns(_view: ManagerView, config: ChainConfig, better: Better): Candida
   })
 }
 
-/** Says why a chain waits before it tries to turn again. */
+/** Says why a chain waits before it tries to rotate again. */
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
-  `${chain} did not turn in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
+  `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
 const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ server }) => server)
 

@@ -19,7 +19,7 @@ import { comeBack } from './last-member.ts'
 import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
-import { moveHead, releaseSurplus, rotateChain, takesPlace } from './shape-rules.ts'
+import { moveHead, releaseSurplus, replacesMember, rotateChain } from './shape-rules.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
 type Rule = (chain: ChainCase) => Change | null
@@ -84,7 +84,7 @@ function dropGone(chain: ChainCase): Change | null {
   const silent = gone.some(({ serving }) => serving) ? silentMembers(chain) : []
   if (silent.length > 0) {
     const others = silent.map(({ server }) => server).join(', ')
-    chain.wait(`${config.chain} misses ${who}; it goes on without once ${others} gave a sign of life`)
+    chain.wait(`${config.chain} misses ${who}; it goes on without once the manager has heard from ${others}`)
     return null
   }
   const members = without(config, gone)
@@ -105,7 +105,7 @@ function dropGone(chain: ChainCase): Change | null {
  *   1. n1, n2 and n3 are killed in one moment. The session of n1 ends first.
  *   2. Without n1, the chain would be n2 -> n3, and soon n3 alone: only n3 could bring it back.
  *   3. With all three in it, any one of them can, because nothing was acknowledged that it lacks.
- * The wait is bounded: a session that lives for longer belongs to a living server that cannot write its
+ * The wait is bounded: a session that lasts longer belongs to a living server that cannot write its
  * registration.
  */
 function silentMembers({ view, state, config, liveServing }: ChainCase): Member[] {
@@ -170,7 +170,7 @@ function tendJoiner(chain: ChainCase): Change | null {
   const said = stateOf(chain, joining)
   if (said === 'failed') return cancel('failed to catch up')
   if (isDraining(view, joining.server)) return cancel('is being drained')
-  if (stayingMembers(chain).length >= wantedOf(chain) && !takesPlace(chain, joining))
+  if (stayingMembers(chain).length >= wantedOf(chain) && !replacesMember(chain, joining))
     return cancel('is no longer needed')
   if (said !== 'synced') return null
   // Rule: joiner-serves-at-once

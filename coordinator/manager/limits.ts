@@ -22,7 +22,7 @@ export interface PlannerLimits {
   readonly rejoinBackoffMs: number
   /** A server that was demoted from a chain does not rejoin it before this has passed. */
   readonly demotedBackoffMs: number
-  /** A chain that has not turned this long after its head was asked to yield keeps that head. */
+  /** A chain that has not rotated this long after its head was asked to yield keeps that head. */
   readonly yieldMs: number
   /** After such a failure the chain does not try again for this long, because each try stops its writes. */
   readonly rotationBackoffMs: number

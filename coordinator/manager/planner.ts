@@ -29,8 +29,8 @@ import {
   compareKeys,
   isInGrace,
   isLive,
+  isOfOtherCluster,
   isOutdated,
-  isStranger,
   type ManagerView,
   newestSeen,
   newPlannerState,
@@ -61,7 +61,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
     endedMoves: [],
     isBalanced: false,
   }
-  const view = withoutStrangers(tree, draft)
+  const view = withoutOtherClusters(tree, draft)
   observe(view, state)
   const load = Load.of(view)
   const wanted = chainIds(view.options.chainCount)
@@ -118,7 +118,7 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
-  if (proposal.config.yielding || proposal.pair?.config.yielding) return // the turn ends first
+  if (proposal.config.yielding || proposal.pair?.config.yielding) return // the rotation ends first
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
   if (proposal.step === 'begin-move' && view.nowMs - state.moveEndedMs < state.limits.betweenMovesMs) {
     draft.waiting.push({ chain: proposal.chain, reason: 'clients are still learning of the last move' })
@@ -143,15 +143,15 @@ function planRemovals(view: ManagerView, state: PlannerState, draft: Draft): voi
 }
 
 /** Servers of another cluster count as if they were not there. */
-function withoutStrangers(view: ManagerView, draft: Draft): ManagerView {
+function withoutOtherClusters(view: ManagerView, draft: Draft): ManagerView {
   const servers = [...view.servers.values()]
-  const strangers = servers.filter((server) => isStranger(view, server))
-  if (strangers.length === 0) return view
-  for (const { server, clusterId } of strangers) {
+  const foreign = servers.filter((server) => isOfOtherCluster(view, server))
+  if (foreign.length === 0) return view
+  for (const { server, clusterId } of foreign) {
     const reason = `${server} holds data of cluster "${clusterId}", not of "${view.options.clusterId}": no chain uses it`
     draft.waiting.push({ chain: asChainId('c0'), reason })
   }
-  const own = servers.filter((server) => !strangers.includes(server))
+  const own = servers.filter((server) => !foreign.includes(server))
   return { ...view, servers: new Map(own.map((server) => [server.server, server])) }
 }
 

@@ -13,7 +13,7 @@
  *    of C, and by (1) these would remember D. They do not.
  *
  * An operator's reset is the one way around (2): it makes a server the seed without a handoff. It is refused
- * while a member lives.
+ * while a member is alive.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'

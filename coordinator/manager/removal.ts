@@ -18,7 +18,7 @@ export function removalOf(
   const sinceMs = emptySinceMs.get(chain) ?? view.nowMs
   emptySinceMs.set(chain, sinceMs)
   if (view.nowMs - sinceMs < limits.lingerMs)
-    return `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last questions`
+    return `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`
   // The new owner must remember the end of the move, because a recovery could take the move back otherwise.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
   const late = heir?.members.find((member) => validReport(reports, heir, member) === null)

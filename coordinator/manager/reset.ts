@@ -7,8 +7,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
 
 /**
  * The operator's override: the one way in which a server that is not the last serving member may seed a
- * chain. What only the replaced members held is lost. A reset is refused while a member lives, because that
- * member may hold more, and may still answer reads under its lease.
+ * chain. What only the replaced members held is lost. A reset is refused while a member is alive, because
+ * that member may hold more, and may still answer reads under its lease.
  */
 export function resetChain(
   view: ManagerView,

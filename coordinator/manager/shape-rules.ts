@@ -5,7 +5,7 @@ import {
   type Joiner,
   type Member,
   memberOf,
-  turned,
+  rotated,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import { isBalancing, rotationBackoffNote } from './balance.ts'
@@ -38,14 +38,14 @@ export function releaseSurplus(chain: ChainCase): Change | null {
   return release(chain, leastNeeded(chain, staying), `is not needed, because ${wanted} members are wanted`)
 }
 
-/** Whether a joiner of a complete chain is to take the place of a member, to even out work. */
-export function takesPlace(chain: ChainCase, joiner: Joiner): boolean {
+/** Whether a joiner of a complete chain is to replace a member, to even out work. */
+export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
   const newcomer: Member = { ...joiner, serving: true, leaving: false }
   return isBalancing(chain.view) && leastNeeded(chain, [...stayingMembers(chain), newcomer]) !== newcomer
 }
 
 /**
- * Makes another member the head, by order of an operator: the chain turns until that member is the first.
+ * Makes another member the head, by order of an operator: the chain rotates until that member is the first.
  * It waits for a move of slots, in which the head appends entries for the other chain.
  */
 // Rule: rotation-without-yielding
@@ -63,7 +63,7 @@ export function moveHead(chain: ChainCase): Change | null {
 
 /**
  * Makes the head the tail once it has yielded. All members must have heard that it yields, so that none of
- * them misses a turn and sees two turns at once. Every other change ends the yielding, too.
+ * them misses a rotation and sees two rotations at once. Every other change ends the yielding, too.
  */
 export function rotateChain(chain: ChainCase): Change | null {
   const { config, state, view } = chain
@@ -72,14 +72,16 @@ export function rotateChain(chain: ChainCase): Change | null {
   const haveHeard = config.members.every((member) => stateOf(chain, member) !== undefined)
   if (haveHeard && stateOf(chain, head) === 'yielded') {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
-    return { step: 'turn', members: turned(config.members), reason }
+    return { step: 'rotate', members: rotated(config.members), reason }
   }
   if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs) {
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
     const why = haveHeard ? 'it did not yield in time' : 'not all members have reported in time'
     return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
   }
-  chain.wait(`${config.chain} turns when ${head.server} has ended its writes, and all members have reported`)
+  chain.wait(
+    `${config.chain} rotates when ${head.server} has ended its writes, and all members have reported`,
+  )
   return null
 }
 

@@ -88,7 +88,7 @@ export type ProposalStep =
   | 'leave'
   | 'stay'
   | 'yield'
-  | 'turn'
+  | 'rotate'
   | 'raise-version'
   | 'return'
   | 'reset'
@@ -169,7 +169,7 @@ export interface PlannerState {
   readonly releases: Map<ChainId, ServerId>
   /** Since when each chain has had a head that is to yield. */
   readonly yieldingSinceMs: Map<ChainId, number>
-  /** Until when each chain that has failed to turn does not try again. */
+  /** Until when each chain that has failed to rotate does not try again. */
   readonly rotationBackoffs: Map<ChainId, number>
 }
 
@@ -194,7 +194,7 @@ export const isDraining = (view: ManagerView, server: ServerId) =>
  * Whether the server holds data of another cluster. Then nothing of it may be touched, whatever it has
  * registered for.
  */
-export const isStranger = ({ options }: ManagerView, { clusterId }: ServerRegistration): boolean =>
+export const isOfOtherCluster = ({ options }: ManagerView, { clusterId }: ServerRegistration): boolean =>
   clusterId !== undefined && clusterId !== options.clusterId
 
 /**
@@ -208,7 +208,7 @@ export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
 
-/** Whether a member's session lives, and it is still the incarnation that was admitted. */
+/** Whether a member's session is alive, and it is still the incarnation that was admitted. */
 export const isLive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },

@@ -52,7 +52,7 @@ export class Forwarder {
   #leads = false
   /** Commands of this member's clients from a time without a leader. They are sent once there is one. */
   #unsent: Command[] = []
-  /** Commands that this member, as the leader, proposes together when the turn ends. */
+  /** Commands that this member, as the leader, proposes together when the iteration ends. */
   #candidates: Candidate[] = []
   #proposing: readonly Candidate[] = []
   /** Number of commands that were sent and are not applied yet, by connection of this member. */
@@ -169,9 +169,9 @@ export class Forwarder {
     this.#proposing = this.#candidates
     this.#candidates = []
     const wallMs = this.#services.wallMs()
-    return this.#proposing.map(({ bytes, connection }, place) => {
+    return this.#proposing.map(({ bytes, connection }, position) => {
       if (connection !== 0) stampTime(bytes, wallMs)
-      return { id: asProposalId(place), command: bytes }
+      return { id: asProposalId(position), command: bytes }
     })
   }
 

@@ -42,7 +42,7 @@ export interface PeerPort {
   learn?(members: readonly MemberRow[]): void
   /** The message may get lost. */
   send(to: MemberId, message: PeerMessage): void
-  /** The turn ends. @returns the peers whose messages since the last flush are lost. */
+  /** The iteration ends. @returns the peers whose messages since the last flush are lost. */
   flush(): readonly MemberId[]
 }
 

@@ -3,9 +3,9 @@
  * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
  * ports, so that the simulator runs this very code.
  *
- * Everything that arrives in one iteration of the event loop is fed to the cores. When the turn ends, the
- * leader proposes what has come together, each peer gets one payload, each client one write, and the log one
- * append.
+ * Everything that arrives in one iteration of the event loop is fed to the cores. When the iteration ends,
+ * the leader proposes what has come together, each peer gets one payload, each client one write, and the log
+ * one append.
  */
 
 import { FrameError } from '../../protocol/frame.ts'
@@ -67,7 +67,9 @@ export class CoordinatorMember {
   readonly #startedMs: number
   #elections = 0
   #iterationEnds = false
-  /** The end of the iteration has begun. Messages to peers leave with it, and need no turn of their own. */
+  /**
+   * The end of the iteration has begun. Messages to peers leave with it, and need no iteration of their own.
+   */
   #endsTurn = false
   #leader: MemberId | null = null
   /**

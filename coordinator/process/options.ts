@@ -76,7 +76,7 @@ export interface MemberSettings {
   readonly reconfigPatienceMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number
-  /** Number of sessions beyond which strangers get no further ones. Default: 200,000. */
+  /** Number of sessions beyond which unauthenticated clients get no further ones. Default: 200,000. */
   readonly sessionsMax?: number
   /** Memory that the znodes may take. Beyond it, only the cluster can add to the tree. Default: 512 MiB. */
   readonly treeBytesMax?: number

@@ -1,6 +1,6 @@
 /**
- * Collects what a turn has to say to each peer: one payload when the turn ends, or more where it would get
- * too long.
+ * Collects what an iteration has to say to each peer: one payload when the iteration ends, or more where it
+ * would get too long.
  */
 
 import type { Transport } from '../../protocol/transport.ts'

@@ -48,7 +48,7 @@ export interface RaftUser {
   commit(entries: readonly LogEntry[]): void
   /** A leader's snapshot replaces the state. */
   restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
-  /** The leader, which is this member, has given the proposal a place in its log. */
+  /** The leader, which is this member, has given the proposal an index in its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   rejected(id: ProposalId, reason: RejectReason): void
   /** Everything that was committed when this read was asked for has been given to `commit`. */
@@ -85,12 +85,12 @@ export class RaftHost implements RaftOutbox {
   readonly #snapshots: SnapshotStore
   readonly #user: RaftUser
   readonly #messages: WaitingMessages
-  /** Chunks that followers need. They are read when the turn ends. */
+  /** Chunks that followers need. They are read when the iteration ends. */
   #snapshotReads: {
     readonly to: MemberId
     readonly part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
   }[] = []
-  /** Reads to ask for when the turn ends. */
+  /** Reads to ask for when the iteration ends. */
   #reads: ReadId[] = []
   #stopped = false
 
@@ -134,7 +134,7 @@ export class RaftHost implements RaftOutbox {
 
   /**
    * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one iteration share
-   * one question.
+   * one request.
    */
   askRead(id: ReadId): void {
     this.#reads.push(id)
@@ -148,7 +148,7 @@ export class RaftHost implements RaftOutbox {
     this.#user.touched()
   }
 
-  /** Does what the turn has left for its end. */
+  /** Does what the iteration has left for its end. */
   endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {

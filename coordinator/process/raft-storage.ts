@@ -52,7 +52,7 @@ export class RaftStorage {
   /**
    * Reads what the log holds, and takes it over for writing.
    *
-   * @param options.place - names the log where it is corrupt.
+   * @param options.where - names the log where it is corrupt.
    * @param options.records - all that the log holds, in order.
    * @param options.snapshot - the newest snapshot that is there, to check the log against.
    * @throws {WalCorruptError} a log that does not go on where the snapshot ends; and whatever `records`

@@ -49,19 +49,19 @@ export class EntryList {
   /** Returns the entry at a position, or `null` if the position is outside the list. */
   at(position: number): LogEntry | null {
     if (position < 0) return null
-    const place = position + this.#skipped
-    const run = this.#runs[Math.floor(place / PACKED_TOGETHER)]
-    if (run === undefined) return this.#newest[place - this.#runs.length * PACKED_TOGETHER] ?? null
-    return entryIn(run, place % PACKED_TOGETHER, asLogIndex(this.#firstIndex + position))
+    const offset = position + this.#skipped
+    const run = this.#runs[Math.floor(offset / PACKED_TOGETHER)]
+    if (run === undefined) return this.#newest[offset - this.#runs.length * PACKED_TOGETHER] ?? null
+    return entryIn(run, offset % PACKED_TOGETHER, asLogIndex(this.#firstIndex + position))
   }
 
   /** Returns the term at a position. Cheaper than `at`. */
   termAt(position: number): Term | null {
     if (position < 0) return null
-    const place = position + this.#skipped
-    const run = this.#runs[Math.floor(place / PACKED_TOGETHER)]
-    if (run === undefined) return this.#newest[place - this.#runs.length * PACKED_TOGETHER]?.term ?? null
-    const at = place % PACKED_TOGETHER
+    const offset = position + this.#skipped
+    const run = this.#runs[Math.floor(offset / PACKED_TOGETHER)]
+    if (run === undefined) return this.#newest[offset - this.#runs.length * PACKED_TOGETHER]?.term ?? null
+    const at = offset % PACKED_TOGETHER
     return ('terms' in run ? run.terms[at] : run[at]?.term) ?? null
   }
 
@@ -80,26 +80,26 @@ export class EntryList {
 
   /** Keeps the first `length` entries. */
   truncate(length: number): void {
-    const place = Math.max(0, length) + this.#skipped
-    const whole = Math.floor(place / PACKED_TOGETHER)
+    const offset = Math.max(0, length) + this.#skipped
+    const whole = Math.floor(offset / PACKED_TOGETHER)
     if (whole < this.#runs.length) {
       // Unpack the run in which the list now ends.
       this.#newest = this.slice(whole * PACKED_TOGETHER - this.#skipped, length)
       this.#runs.length = whole
       if (whole === 0) this.#skipped = 0
-    } else this.#newest.length = Math.min(this.#newest.length, place - this.#runs.length * PACKED_TOGETHER)
+    } else this.#newest.length = Math.min(this.#newest.length, offset - this.#runs.length * PACKED_TOGETHER)
   }
 
   /** Drops the first `count` entries. */
   dropFirst(count: number): void {
     const dropped = Math.min(count, this.length)
-    const place = dropped + this.#skipped
-    const runs = Math.min(Math.floor(place / PACKED_TOGETHER), this.#runs.length)
+    const offset = dropped + this.#skipped
+    const runs = Math.min(Math.floor(offset / PACKED_TOGETHER), this.#runs.length)
     this.#firstIndex = asLogIndex(this.#firstIndex + dropped)
     this.#runs = this.#runs.slice(runs)
-    if (this.#runs.length > 0) this.#skipped = place - runs * PACKED_TOGETHER
+    if (this.#runs.length > 0) this.#skipped = offset - runs * PACKED_TOGETHER
     else {
-      this.#newest = this.#newest.slice(place - runs * PACKED_TOGETHER)
+      this.#newest = this.#newest.slice(offset - runs * PACKED_TOGETHER)
       this.#skipped = 0
     }
   }

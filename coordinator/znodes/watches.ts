@@ -42,20 +42,21 @@ const { standard, persistent, recursive } = WATCH_MODES
 const ANY_MODE = standard | persistent | recursive
 
 /** For each watcher type of removeWatches and checkWatches: the tables and modes that it refers to. */
-const PLACES: Readonly<Record<WatcherType, readonly { readonly kind: WatchKind; readonly modes: number }[]>> =
-  {
-    [WATCHER_TYPES.children]: [{ kind: 'child', modes: standard }],
-    [WATCHER_TYPES.data]: [{ kind: 'data', modes: standard }],
-    [WATCHER_TYPES.any]: [
-      { kind: 'data', modes: ANY_MODE },
-      { kind: 'child', modes: ANY_MODE },
-    ],
-    [WATCHER_TYPES.persistent]: [
-      { kind: 'data', modes: persistent },
-      { kind: 'child', modes: persistent },
-    ],
-    [WATCHER_TYPES.persistentRecursive]: [{ kind: 'data', modes: recursive }],
-  }
+const TABLES_OF_TYPE: Readonly<
+  Record<WatcherType, readonly { readonly kind: WatchKind; readonly modes: number }[]>
+> = {
+  [WATCHER_TYPES.children]: [{ kind: 'child', modes: standard }],
+  [WATCHER_TYPES.data]: [{ kind: 'data', modes: standard }],
+  [WATCHER_TYPES.any]: [
+    { kind: 'data', modes: ANY_MODE },
+    { kind: 'child', modes: ANY_MODE },
+  ],
+  [WATCHER_TYPES.persistent]: [
+    { kind: 'data', modes: persistent },
+    { kind: 'child', modes: persistent },
+  ],
+  [WATCHER_TYPES.persistentRecursive]: [{ kind: 'data', modes: recursive }],
+}
 
 /**
  * The watches of this member's connections. A watch belongs to a connection, not to a session. It is removed
@@ -130,13 +131,13 @@ export class WatchTable {
   /** Removes a watch. Returns false if there was no such watch. */
   remove(type: WatcherType, path: string, connection: number): boolean {
     let removed = false
-    for (const { kind, modes } of PLACES[type])
+    for (const { kind, modes } of TABLES_OF_TYPE[type])
       removed = this.#tables[kind].remove(path, connection, modes) || removed
     return removed
   }
 
   has(type: WatcherType, path: string, connection: number): boolean {
-    return PLACES[type].some(({ kind, modes }) => this.#tables[kind].has(path, connection, modes))
+    return TABLES_OF_TYPE[type].some(({ kind, modes }) => this.#tables[kind].has(path, connection, modes))
   }
 
   drop(connection: number): void {

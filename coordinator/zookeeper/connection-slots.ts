@@ -17,11 +17,11 @@ const TRIALS_MAX = 1000
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
-export class ConnectionPlaces {
+export class ConnectionSlots {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
   readonly #networks = new AddressCounts(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
-  readonly #strangers = new Set<ClientConnection>()
+  readonly #holders = new Set<ClientConnection>()
   /** Connections on trial, with their packets. */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 
@@ -36,11 +36,11 @@ export class ConnectionPlaces {
     const count = (this.#perAddress.get(address) ?? 0) + 1
     if (count > this.#perAddressMax || !this.#networks.take(address)) return false
     this.#perAddress.set(address, count)
-    this.#strangers.add(connection)
+    this.#holders.add(connection)
     return true
   }
 
-  try(connection: ClientConnection): void {
+  putOnTrial(connection: ClientConnection): void {
     const [oldest] = this.#trials.keys()
     if (this.#trials.size >= TRIALS_MAX && oldest !== undefined) {
       this.#trials.delete(oldest)
@@ -66,7 +66,7 @@ export class ConnectionPlaces {
   /** Frees the slot of a connection that has closed, or has authenticated as a process of the cluster. */
   free(connection: ClientConnection): void {
     this.#trials.delete(connection)
-    if (!this.#strangers.delete(connection)) return
+    if (!this.#holders.delete(connection)) return
     const { address } = connection
     this.#networks.leave(address)
     const left = (this.#perAddress.get(address) ?? 1) - 1

@@ -35,7 +35,7 @@ import {
   type ConnectionEvents,
   type ListenerPorts,
 } from './client-connection.ts'
-import { ConnectionPlaces } from './connection-slots.ts'
+import { ConnectionSlots } from './connection-slots.ts'
 import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
 import type { ServerView } from './server-view.ts'
 import { ListenerTraffic } from './traffic.ts'
@@ -114,7 +114,7 @@ export class ZookeeperListener {
   readonly #connections = new Map<number, ClientConnection>()
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
-  readonly #places: ConnectionPlaces
+  readonly #slots: ConnectionSlots
   readonly #held: HeldBytes
   /** Connections with output of this iteration. */
   readonly #dirty = new Set<ClientConnection>()
@@ -125,7 +125,7 @@ export class ZookeeperListener {
     this.#options = options
     this.#services = options.services
     this.#held = new HeldBytes(options.limits.heldBytesMax)
-    this.#places = new ConnectionPlaces(options.limits.maxClientConnections)
+    this.#slots = new ConnectionSlots(options.limits.maxClientConnections)
     const { timers } = options.ports
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }
@@ -162,9 +162,9 @@ export class ZookeeperListener {
       held: this.#held,
     })
     if (this.#isTrusted(identitiesOf(connection))) connection.isTrusted = true
-    else if (!this.#places.take(connection)) {
+    else if (!this.#slots.take(connection)) {
       if (trusted.length === 0) return null
-      this.#places.try(connection)
+      this.#slots.putOnTrial(connection)
     }
     this.#sockets.add(connection)
     return connection
@@ -184,7 +184,7 @@ export class ZookeeperListener {
   /** Marks a connection as belonging to the cluster, and frees its slot. */
   #admit(connection: ClientConnection): void {
     connection.isTrusted = true
-    this.#places.free(connection)
+    this.#slots.free(connection)
   }
 
   readonly #connectionEvents: ConnectionEvents = {
@@ -196,7 +196,7 @@ export class ZookeeperListener {
 
   #answerWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
     this.#countReceived(connection)
-    if (this.#places.isOnTrial(connection)) return connection.destroy()
+    if (this.#slots.isOnTrial(connection)) return connection.destroy()
     const { fourLetterWords: allowed } = this.#options.limits
     connection.end(
       answerTo(word, argument, {
@@ -226,7 +226,7 @@ export class ZookeeperListener {
    * process of the cluster. Our own clients do so right after the ConnectRequest.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
-    const packets = this.#places.heard(connection, packet)
+    const packets = this.#slots.heard(connection, packet)
     if (packets === null) return connection.destroy()
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
@@ -238,7 +238,7 @@ export class ZookeeperListener {
   }
 
   #onPacket(connection: ClientConnection, packet: Uint8Array): void {
-    if (this.#places.isOnTrial(connection)) return this.#onTrialPacket(connection, packet)
+    if (this.#slots.isOnTrial(connection)) return this.#onTrialPacket(connection, packet)
     this.#countReceived(connection)
     if (connection.greeting === null) {
       this.#onConnectRequest(connection, packet)
@@ -309,8 +309,8 @@ export class ZookeeperListener {
     const { sessionsMax, trusted } = this.#options.limits
     if (sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax) {
       if (trusted.length === 0) return connection.destroy()
-      this.#places.free(connection)
-      this.#places.try(connection)
+      this.#slots.free(connection)
+      this.#slots.putOnTrial(connection)
       return this.#onTrialPacket(connection, packet)
     }
     const number = this.#services.takesClients() ? this.#services.nextConnection() : null
@@ -435,7 +435,7 @@ export class ZookeeperListener {
     this.#sockets.delete(connection)
     this.#closing.delete(connection)
     this.#dirty.delete(connection)
-    this.#places.free(connection)
+    this.#slots.free(connection)
     const number = connection.greeting?.number
     if (number === undefined || !this.#connections.delete(number)) return
     this.#services.step({ type: 'connection-lost', connection: number })
@@ -444,7 +444,7 @@ export class ZookeeperListener {
 
   #sweep(nowMs: number): void {
     for (const connection of this.#sockets) {
-      if (this.#places.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS) connection.destroy()
+      if (this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS) connection.destroy()
       const stuckSinceMs = connection.stuckSinceMs ?? nowMs
       if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
         this.#giveUp(connection, 'it has not said what it wants')

@@ -89,8 +89,8 @@ export class ConnectionTraffic {
     const next = this.#waiting[this.#answered]
     if (next?.xid !== xid) {
       // An authentication may be answered before earlier requests.
-      const place = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
-      return place < 0 ? null : (this.#waiting.splice(place, 1)[0] ?? null)
+      const position = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
+      return position < 0 ? null : (this.#waiting.splice(position, 1)[0] ?? null)
     }
     this.#answered += 1
     if (this.#answered === this.#waiting.length || this.#answered >= 1024) {

@@ -55,7 +55,7 @@ interface LoginsOptions {
 }
 
 /** A login that waits for its check. */
-interface Turn {
+interface WaitingLogin {
   /** Number of wrong logins of its network, and of waiting ones before this one. */
   readonly rank: number
   readonly begin: () => void
@@ -80,7 +80,7 @@ export class Logins {
    * Waiting logins, the newest last. The listeners limit their number: they limit connections without a
    * login.
    */
-  readonly #turns: Turn[] = []
+  readonly #waitingLogins: WaitingLogin[] = []
   #checks = 0
 
   constructor(options: LoginsOptions) {
@@ -126,8 +126,8 @@ export class Logins {
     const begunMs = performance.now()
     const network = networkOf(claim.remote)
     const found = this.#options.users.find(claim.name)
-    await this.#turn(rank)
-    const principal = await this.#derive(claim, found).finally(() => this.#endIteration())
+    await this.#waitForCheck(rank)
+    const principal = await this.#derive(claim, found).finally(() => this.#endCheck())
     const wrong = this.#wrong.get(network) ?? 0
     this.#wrong.delete(network)
     if (principal !== null) {
@@ -148,30 +148,30 @@ export class Logins {
   }
 
   /** Resolves when the check may begin. */
-  #turn(rank: number): Promise<void> {
+  #waitForCheck(rank: number): Promise<void> {
     return new Promise((begin) => {
-      this.#turns.push({ rank, begin })
-      this.#nextIteration()
+      this.#waitingLogins.push({ rank, begin })
+      this.#beginNextCheck()
     })
   }
 
-  #endIteration(): void {
+  #endCheck(): void {
     this.#checks--
-    this.#nextIteration()
+    this.#beginNextCheck()
   }
 
   /**
    * Lets the next login begin. Among equal ranks the newest comes first, so that a crowd before it does not
    * delay it.
    */
-  #nextIteration(): void {
-    if (this.#checks >= CHECKS_MAX || this.#turns.length === 0) return
-    let first = this.#turns.length - 1
+  #beginNextCheck(): void {
+    if (this.#checks >= CHECKS_MAX || this.#waitingLogins.length === 0) return
+    let first = this.#waitingLogins.length - 1
     for (let i = first - 1; i >= 0; i--)
-      if ((this.#turns[i]?.rank ?? 0) < (this.#turns[first]?.rank ?? 0)) first = i
-    const [turn] = this.#turns.splice(first, 1)
+      if ((this.#waitingLogins[i]?.rank ?? 0) < (this.#waitingLogins[first]?.rank ?? 0)) first = i
+    const [login] = this.#waitingLogins.splice(first, 1)
     this.#checks++
-    turn?.begin()
+    login?.begin()
   }
 
   async #derive(

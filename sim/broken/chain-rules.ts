@@ -218,7 +218,7 @@ export const CHAIN_RULES = {
     source: {
       file: 'coordinator/manager/shape-rules.ts',
       find: "return { step: 'yield', reason",
-      replace: "return { step: 'turn', members: turned(config.members), reason",
+      replace: "return { step: 'rotate', members: rotated(config.members), reason",
       noticed: { by: 3, within: 40 },
       faults: 'reshape',
     },

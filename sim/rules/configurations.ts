@@ -1,5 +1,5 @@
 import { EPOCHS_SKIPPED } from '../../coordinator/manager/recovery.ts'
-import { type ChainConfig, type Member, servingMembers, turned } from '../../protocol/chain-config.ts'
+import { type ChainConfig, type Member, rotated, servingMembers } from '../../protocol/chain-config.ts'
 import { must } from './violation.ts'
 
 /**
@@ -36,7 +36,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
   const isRotation =
-    before.yielding === true && turned(before.members).every((member, i) => kept[i]?.server === member.server)
+    before.yielding === true &&
+    rotated(before.members).every((member, i) => kept[i]?.server === member.server)
   must('UpdatePropagation', inOrder || isRotation, who, words)
 }
 

@@ -17,7 +17,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     15_000,
   ],
   ['a join', { joins: 1 }, 2_000],
-  ['a write and a head that becomes the tail', { members: 2, writes: 1, turns: 1 }, 300],
+  ['a write and a head that becomes the tail', { members: 2, writes: 1, rotations: 1 }, 300],
   ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
   [
     'a crash and a cut, which may leave no member with a session',

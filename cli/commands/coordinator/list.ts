@@ -54,13 +54,13 @@ async function warnOfOthers(
   const ask = ({ client }: SeenMember) =>
     withEnsemble({ ...args, coordinator: client, timeout: ONE_ANSWERS }, readConfig).catch(() => null)
   const configs = await Promise.all(serving.map(ask))
-  const strangers = serving.filter((_, i) => {
+  const foreign = serving.filter((_, i) => {
     const other = configs[i]
     return other != null && rowsOf(other) !== rowsOf(config)
   })
-  if (strangers.length === 0) return
+  if (foreign.length === 0) return
   fail(
-    `there are several ensembles: ${strangers.map(({ client }) => client).join(', ')} ${strangers.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
+    `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
   )
 }
 

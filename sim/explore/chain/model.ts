@@ -4,7 +4,8 @@
  * the real ones.
  *
  * Some things are left out, which hides nothing that the scope would show otherwise:
- * - A turn holds one event. Several events that arrive together are several turns with nothing between them.
+ * - An iteration holds one event. Several events that arrive together are several iterations with nothing
+ *   between them.
  * - A sync reports one position. A group commit of more is several syncs in a row.
  * - The coordinator is one value and hears a report at once. The manager may look at it as late as it likes.
  * - Time stands still while anything can happen without it. Then every server retries at once. `hasty` lets
@@ -56,7 +57,7 @@ export class ChainModel implements Model {
 
   constructor(scope: Partial<ChainScope> = {}, broken: BrokenRule | null = null, wrap: Wrap = asItIs) {
     this.#scope = { ...CHAIN_SCOPE, ...scope }
-    const { members, joins, turns, snapshots } = this.#scope
+    const { members, joins, rotations, snapshots } = this.#scope
     this.#ids = Array.from({ length: members + joins }, (_, i) => asServerId(`n${i + 1}`))
     this.#packets.id('down', null)
     const limits: Partial<ChainLimits> = snapshots ? { retainedBytesMax: 1 } : {}
@@ -71,7 +72,7 @@ export class ChainModel implements Model {
     this.#coordinator = new Coordinator({
       replication: members + joins,
       broken: broken?.manager ?? {},
-      head: turns > 0 ? this.#ids[turns] : undefined,
+      head: rotations > 0 ? this.#ids[rotations] : undefined,
     })
     if (this.#scope.holds !== null && this.#count > 4) throw new RangeError('holds: at most four servers')
     this.#row = new Row(this.#count)

@@ -13,8 +13,8 @@ export interface ChainScope {
   readonly partitions: number
   /** Number of spare servers, which the manager wants in the chain from the beginning. */
   readonly joins: number
-  /** Number of turns of the chain that an operator's order for another head needs at the beginning. */
-  readonly turns: number
+  /** Number of rotations of the chain that an operator's order for another head needs at the beginning. */
+  readonly rotations: number
   /**
    * Number of times that a crashed server may start again, or that a server whose session has ended may open
    * the next one.
@@ -40,7 +40,7 @@ export const CHAIN_SCOPE: ChainScope = {
   crashes: 1,
   partitions: 0,
   joins: 1,
-  turns: 0,
+  rotations: 0,
   restarts: 0,
   hasty: 0,
   snapshots: false,

@@ -115,8 +115,8 @@ interface ServerOptions {
   /** The chain of each server. Absent: all belong to `CHAIN`. */
   readonly chains?: readonly ChainId[]
   /**
-   * If given, every record counts as durable when its turn ends: with `sync` it is on the disk by then, with
-   * `memory` it is not. Absent: each sync is an event of its own.
+   * If given, every record counts as durable when its iteration ends: with `sync` it is on the disk by then,
+   * with `memory` it is not. Absent: each sync is an event of its own.
    */
   readonly durability?: 'sync' | 'memory'
   readonly limits: Partial<ChainLimits>

@@ -175,11 +175,11 @@ describe('members that are gone', () => {
     )
   })
 
-  test('are not dropped before those that are left gave a sign of life: they may have died in the same moment', () => {
+  test('are not dropped before those that are left has been heard from: they may have died in the same moment', () => {
     const state = newPlannerState()
     const servers = [server('n2'), server('n3')]
     expect(next({ servers, chain, silent: ['n2', 'n3'] }, state)).toMatch(
-      /^nothing: c0 misses n1; it goes on without once n2, n3 gave a sign of life/,
+      /^nothing: c0 misses n1; it goes on without once the manager has heard from n2, n3/,
     )
     // Their sessions end, too: any of the three may bring the chain back, also the one that went first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]

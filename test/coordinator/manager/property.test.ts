@@ -35,7 +35,7 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
   expect(
     lives.filter((one) => kept.includes(one)),
     `order: ${where}`,
-  ).toEqual(step === 'turn' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
+  ).toEqual(step === 'rotate' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
   for (const member of serving) {
     const was = before.members.find((m) => incarnation(m) === incarnation(member))
     if (was?.serving || step === 'reset') continue

@@ -57,27 +57,27 @@ describe('moving a head', () => {
 
   test('the head yields and becomes the tail, until the right member is the head', () => {
     expect(next({ ...order, chain: config(9, 'n1 n2 n3') })).toBe('yield: n1 n2 n3 yielding')
-    expect(next({ ...order, chain, reports })).toBe('turn: n2 n3 n1')
+    expect(next({ ...order, chain, reports })).toBe('rotate: n2 n3 n1')
     expect(next({ ...order, chain: config(11, 'n2 n3 n1') })).toBe('yield: n2 n3 n1 yielding')
     expect(next({ ...order, chain: config(13, 'n3 n1 n2') })).toBe('nothing: n3 is the head of c0')
   })
 
-  test('the chain turns only when the head has yielded and all have heard of it, and does not wait for ever', () => {
+  test('the chain rotates only when the head has yielded and all have heard of it, and does not wait for ever', () => {
     const state = newPlannerState()
     const busy = [report('n1', 10, 'member'), ...reports.slice(1)]
     for (const said of [busy, reports.slice(0, 2)])
-      expect(next({ ...order, chain, reports: said }, state)).toMatch(/^nothing: c0 turns when n1/)
+      expect(next({ ...order, chain, reports: said }, state)).toMatch(/^nothing: c0 rotates when n1/)
     expect(next({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
-  test('a chain that has failed to turn waits before it tries again, for an order and for balance', () => {
+  test('a chain that has failed to rotate waits before it tries again, for an order and for balance', () => {
     const state = newPlannerState()
     next({ ...order, chain }, state)
     expect(next({ ...order, chain, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
     const calm = { servers: three, chain: config(11, 'n1 n2 n3'), nowMs: 134_000 }
-    expect(next({ ...calm, head: 'n3' }, state)).toMatch(/^nothing: c0 did not turn in time/)
+    expect(next({ ...calm, head: 'n3' }, state)).toMatch(/^nothing: c0 did not rotate in time/)
 
-    // n1 is the head of both chains. c1 has one member, so only c0 can turn.
+    // n1 is the head of both chains. c1 has one member, so only c0 can rotate.
     const balance = (nowMs: number) => {
       const tree = view({ ...calm, nowMs, chainCount: 2 })
       const c1 = asChainId('c1')
@@ -86,7 +86,7 @@ describe('moving a head', () => {
       const options = { ...tree.options, chainReplicas: { [c1]: 1 } }
       return plan({ ...tree, options, chains, orders: { ...tree.orders, balance: true } }, state)
     }
-    const waiting = [{ chain: C0, reason: expect.stringContaining('did not turn in time') }]
+    const waiting = [{ chain: C0, reason: expect.stringContaining('did not rotate in time') }]
     expect(balance(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })
     expect(balance(135_000).proposals).toMatchObject([{ chain: C0, step: 'yield' }])
     expect(next({ ...calm, head: 'n3', nowMs: 135_000 }, state)).toBe('yield: n1 n2 n3 yielding')
