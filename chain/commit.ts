@@ -1,21 +1,36 @@
-import { type Entry, resultBytes } from '../protocol/entry.ts'
-import { asSeq, type Seq } from '../protocol/ids.ts'
-import { invariant } from '../protocol/invariants.ts'
-import { rewindExpiry } from './background/background-state.ts'
-import { recallFor } from './client-caches/delegations.ts'
-import type { Outbox } from './events.ts'
-import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
-
 /**
- * How entries commit (ARCHITECTURE §3.1). The tail decides, by the least `durable` of the chain. The others
- * learn it from acks, or from an answer to a version query, which makes up for a lost ack (CRAQ §4.2).
+ * How a dirty entry becomes clean (CRAQ §2.3). The tail commits it. The others learn that from acks, or from
+ * the answer to a version query, which makes up for a lost ack (CRAQ §4.2).
+ *
+ * Departs: the tail does not commit an entry when it arrives, but when it is durable at every member. All
+ * members write to their disks at the same time, and each append says how far those above have come.
  */
+
+import type { Entry } from '../protocol/entry.ts'
+import { resultBytes } from '../protocol/entry.ts'
+import type { Seq } from '../protocol/ids.ts'
+import { asSeq } from '../protocol/ids.ts'
+import { invariant } from '../protocol/invariants.ts'
+import type { Outbox, ReplicaEvent } from './events.ts'
+import type { Replica } from './state.ts'
+import { chainDurableOf, isHead, isTail } from './state.ts'
 
 /** Takes an entry that follows the last one into the log. It is dirty until it commits. */
 export function takeEntry(replica: Replica, entry: Entry, out: Outbox): void {
   replica.log.push(entry, replica.nowMs)
   out.persist({ type: 'entry', entry })
-  recallFor(replica, entry, out)
+  replica.hooks.onEntry(replica, entry, out)
+}
+
+/** Notes how much of the log is on the disk. @returns whether the report is about the log as it is now. */
+export function learnDurable(
+  replica: Replica,
+  { position, rewrites }: Extract<ReplicaEvent, { type: 'durable' }>,
+): boolean {
+  // The record of the truncation, and what followed it, will be reported too.
+  if (rewrites < replica.rewrites) return false
+  replica.walDurable = asSeq(Math.max(replica.walDurable, Math.min(position.seq, replica.log.last)))
+  return true
 }
 
 /**
@@ -40,9 +55,9 @@ export function learnCommit(replica: Replica, commit: Seq, out: Outbox): void {
   advanceCommit(replica, commit, out)
 }
 
-/** Applies entries up to `commit`, and answers the writes that waited for them. */
+/** Makes the entries up to `commit` clean. The head then answers the writes that waited for them. */
 export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void {
-  const { log, store } = replica
+  const { log, store, hooks } = replica
   invariant(
     'CleanMeansCommitted',
     commit <= log.last,
@@ -50,7 +65,7 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
   )
   invariant(
     'CommitAfterReturn',
-    !replica.serving || commit <= replica.delegations.freeUpTo,
+    !replica.serving || commit <= hooks.durableBound(replica),
     () =>
       `${replica.chain} at ${replica.self}: ${commit} commits, and clients still answer reads of its keys`,
   )
@@ -58,8 +73,8 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
   while (log.commit.seq < commit) {
     const entry = log.commitNext()
     store.apply(entry)
+    hooks.onCommit(replica, entry, head)
     if (!head) continue
-    rewindExpiry(replica.background, entry)
     const waiters = replica.waiters.get(entry.seq)
     if (waiters === undefined) continue
     replica.waiters.delete(entry.seq)
@@ -72,13 +87,11 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
   forgetEntries(replica)
 }
 
-/**
- * Keeps the newest entries, and those that a chain which copies slots has yet to ask for. Without them, the
- * copying would have to begin again, and under steady writes it would never end.
- */
-function forgetEntries({ log, limits, slots, config }: Replica): void {
-  const { copied } = slots
-  if (copied === null || copied.move !== config?.moving?.number) return log.trim(limits.retainedBytesMax)
-  log.trim(limits.retainedBytesMax, copied.upTo)
+/** Keeps the newest committed entries for a successor that lacks them, and more if an extension needs them. */
+function forgetEntries(replica: Replica): void {
+  const { log, limits, hooks } = replica
+  const neededAfter = hooks.neededAfter(replica)
+  if (neededAfter === null) return log.trim(limits.retainedBytesMax)
+  log.trim(limits.retainedBytesMax, neededAfter)
   log.trim(limits.retainedBytesMax + limits.uncopiedBytesMax)
 }

@@ -1,96 +1,59 @@
 /**
- * Adopts a configuration (ARCHITECTURE §4), which says what this replica is and which neighbours it links to.
+ * Membership changes (CRAQ §5.3). The manager writes a new configuration with the next epoch when a member
+ * fails, joins or leaves. It tells each replica its role, and which neighbours it links to.
  */
-
 import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
-import { type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
-import type { ReplicaStatus } from '../protocol/status.ts'
-import { newBackground } from './background/background-state.ts'
-import { abandonChanges } from './changefeed/changes.ts'
-import { recallAll } from './client-caches/delegations.ts'
+import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import { recommit } from './commit.ts'
-import type { ClientRequest, DeferredEvent, Outbox } from './events.ts'
+import type { Outbox } from './events.ts'
+import type { Previous } from './hooks.ts'
 import { relinkUpstream } from './link-upstream.ts'
-import { releaseParked, takeEarly } from './parking/parked.ts'
-import { abandonReads, forgetQuestion } from './read-path.ts'
-import { onRead } from './read-request.ts'
-import { isDamaged, unreadText } from './recovery/unreadable.ts'
-import { foreignKeys } from './slots/slot-target.ts'
-import {
-  isHead,
-  isJoiner,
-  isLeaseValid,
-  isTail,
-  type Replica,
-  selfMember,
-  sourceOf,
-  targetOf,
-  yields,
-} from './state.ts'
-import { abandonWrites, onWrite } from './write-path.ts'
+import { abandonReads, forgetQuery } from './read-path.ts'
+import { isDamaged } from './recovery/unreadable.ts'
+import { isHead, isJoiner, isTail, type Replica, selfMember, sourceOf, targetOf } from './state.ts'
+import { abandonWrites } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is no newer than ours
-  const wasHead = isHead(replica)
-  const isAhead = replica.isOvertaken || (yields(replica) && replica.log.dirtyCount > 0)
-  if (yields(replica)) replica.leavingSince = null // a leave that follows gets its own full time
-  const before = replica.config
+  const { hooks } = replica
+  const previous: Previous = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
   replica.reportState = 'member'
   replica.suspects = null
-  if (!isDamaged(replica)) replica.unread = null // other neighbours may bring a readable copy
+  if (!isDamaged(replica)) replica.unreadable = null // other neighbours may bring a readable copy
+  replica.isOvertaken = hooks.isOvertaken(replica, previous)
+
+  takeRole(replica, previous, out)
+  forgetQuery(replica)
+  hooks.onConfig(replica, previous, out)
+  updateLinks(replica, out)
+  out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
+  // Before it answers anything, a new tail commits all that the dead one can have committed.
+  // Rule: new-tail-shows-first
+  recommit(replica, out)
+  hooks.afterConfig(replica, previous, out)
+}
+
+/** Begins or ends to serve, as the new configuration says. */
+function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
   const member = selfMember(replica)
-  replica.isOvertaken = isAhead && member !== null && !isHead(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
-    // A leaving member does not report `failed`: that would also say that its delegations have ended.
+    // A leaving member does not report `failed`: that would also say that no client caches its keys.
     if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
   } else if (!member.serving && replica.serving) {
-    awaitMark(replica, before, out)
+    awaitMark(replica, previous.config, out)
   }
-  if (wasHead && !isHead(replica) && replica.serving) {
+  if (previous.wasHead && !isHead(replica) && replica.serving) {
     abandonWrites(replica, 'is no longer the head', out)
     replica.upstreamDurable = replica.log.commit.seq // every member has what has committed
   }
-  // A replica that becomes the head gives every client session its full time again.
-  if (!wasHead) replica.sessionHeard.clear()
-  forgetQuestion(replica)
-  replica.slots.question = null
-  replica.verdicts.askAnew()
-  replica.background = newBackground() // other keys may be its own now
-  const early = takeEarly(replica)
-  releaseParked(replica, out)
-  placeLinks(replica, out)
-  out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
-  // Before it answers anything, a new tail commits all that the dead one can have committed.
-  recommit(replica, out)
-  replica.leavingSince = member?.leaving ? (replica.leavingSince ?? replica.nowMs) : null
-  if (yields(replica)) replica.leavingSince = replica.nowMs
-  if (member?.leaving) {
-    abandonReads(replica, 'is leaving the chain', out)
-    recallAll(replica, out)
-  }
-  takeUp(replica, early, out)
 }
-
-/** Handles parked requests as if they arrived now. */
-export function takeUp(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
-  for (const asked of requests)
-    if (out.defer !== undefined) out.defer(eventOf(asked))
-    else if ('options' in asked) onRead(replica, asked, out)
-    else onWrite(replica, asked, out)
-}
-
-/** A parked read may be a cleared one. It begins again, so only the request itself is kept. */
-const eventOf = (asked: ClientRequest): DeferredEvent =>
-  'options' in asked
-    ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }
-    : { ...asked, type: 'write' }
 
 /**
  * Begins to serve from its own disk: as a member of the first configuration, as the last serving member that
@@ -107,7 +70,7 @@ function beginServing(replica: Replica, out: Outbox): void {
     out.note(`is named a serving member of epoch ${config.epoch}, but was not handed off to: does not serve`)
     return
   }
-  replica.unread = null // an operator has chosen it as it is
+  replica.unreadable = null // an operator has chosen it as it is
   replica.serving = true
   out.persist({ type: 'member', epoch: config.epoch })
   replica.store.setMeta({ memberEpoch: config.epoch })
@@ -126,26 +89,23 @@ function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): v
     return
   }
   replica.serving = false
-  const reason = 'waits for its predecessor to hand off again'
-  abandonReads(replica, reason, out)
-  abandonChanges(replica, reason, out)
+  abandonReads(replica, 'waits for its predecessor to hand off again', out)
 }
 
 function leaveChain(replica: Replica, reason: string, out: Outbox): void {
   replica.serving = false
   replica.upstreamDurable = NO_SEQ
-  recallAll(replica, out)
+  replica.hooks.beforeLeave(replica, out)
   abandonWrites(replica, reason, out)
   abandonReads(replica, reason, out)
-  abandonChanges(replica, reason, out)
-  releaseParked(replica, out)
+  replica.hooks.afterLeave(replica, out)
 }
 
 /**
- * Keeps links that join the same two lives. A replica that does not serve yet shakes hands anew in every
+ * Keeps links that join the same two incarnations. A replica that does not serve yet shakes hands anew in every
  * epoch.
  */
-function placeLinks(replica: Replica, out: Outbox): void {
+function updateLinks(replica: Replica, out: Outbox): void {
   const source = sourceOf(replica)
   const { upstream, downstream } = replica
   const same =
@@ -160,13 +120,26 @@ function placeLinks(replica: Replica, out: Outbox): void {
   }
 }
 
+/** Reports a link that has stalled although both ends may be well (traps 15, 16). The manager decides. */
+export function suspectNeighbours(replica: Replica): void {
+  const { upstream, downstream, limits, nowMs } = replica
+  const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
+  const expected = replica.serving ? targetOf(replica) : null
+  const below =
+    downstream !== null && expected !== null && nowMs - downstream.heardAt >= limits.stallMs
+      ? downstream.server
+      : null
+  replica.suspects = below ?? above
+}
+
 /**
  * Stops at once: the coordinators have ended this incarnation, and another head may be writing (ARCHITECTURE
  * §4).
  */
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false
-  replica.leaseUntil = 0 as typeof replica.leaseUntil
+  replica.leaseUntil = asMillis(0)
+  // Rule: session-outlives-its-server
   retire(replica, 'lost its coordinator session', out)
 }
 
@@ -208,48 +181,4 @@ export function describe(config: ChainConfig): string {
     .map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
     .join(' -> ')
   return config.joining === null ? members : `${members} (joining: ${config.joining.server})`
-}
-
-/** Describes one replica for status pages. */
-export function replicaStatus(replica: Replica): ReplicaStatus {
-  const { log, config, downstream, upstream } = replica
-  const foreign = foreignKeys(replica)
-  return {
-    chain: replica.chain,
-    role: roleOf(replica),
-    epoch: config?.epoch ?? 0,
-    members: config?.members ?? [],
-    joining: config?.joining ?? null,
-    serving: replica.serving,
-    leaving: config !== null && memberOf(config, replica.self)?.leaving === true,
-    last: log.last,
-    durable: replica.incoming === null ? replica.walDurable : 0,
-    upstreamDurable: replica.upstreamDurable,
-    commit: log.commit.seq,
-    dirty: log.dirtyCount,
-    keys: replica.store.keyCount - foreign.copied,
-    /** Whether it also holds keys of slots that belong to other chains, because of a move. */
-    holdsForeign: foreign.any,
-    sessions: replica.store.sessionCount,
-    isLeaseValid: isLeaseValid(replica),
-    leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),
-    successor:
-      downstream === null
-        ? null
-        : {
-            server: downstream.server,
-            lag: log.last - downstream.received,
-            hopMs: Math.round(downstream.hopMs * 10) / 10,
-          },
-    predecessor: upstream === null ? null : { server: upstream.server, linked: upstream.linked },
-    receivingSnapshot: replica.incoming !== null,
-    delegations: replica.delegations.count,
-    delegationWaitMs: Math.round(replica.delegations.waitedMs),
-    waitingReads:
-      replica.waitingReads.length + (replica.question?.reads.length ?? 0) + replica.verdicts.count,
-    suspects: replica.suspects,
-    /** The entry that it cannot read, its sender, and the reason. */
-    unread: replica.unread === null ? null : { seq: replica.unread.seq, text: unreadText(replica) ?? '' },
-    counters: { ...replica.counters },
-  }
 }

@@ -32,7 +32,7 @@ export interface Holder {
 }
 
 /** A message or entry that could not be read, and the reason. */
-export interface Unread {
+export interface Unreadable {
   /** Seq of the entry; 0: it was another message. */
   readonly seq: Seq
   readonly reason: string
@@ -41,7 +41,7 @@ export interface Unread {
 /** Everything that can happen to one replica. */
 export type ReplicaEvent =
   /**
-   * The time, told after a batch of events has arrived and before any of them is handled. A lease that lives
+   * The time, told after a batch of events has arrived and before any of them is handled. A lease that is valid
    * at that moment covers the reads that arrived before it, however long the process is paused afterwards.
    */
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
@@ -75,13 +75,13 @@ export type ReplicaEvent =
       readonly epoch: Epoch
       /** Whether the tail has named a commit point after the read began. Absent: it has not. */
       readonly isAsked?: boolean
-      /** Whether the chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
+      /** Whether the chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`). */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined
     }
   /** A client has returned a delegation. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
-  /** A client watches for changes (see `changes.ts`). */
+  /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
    * Everything persisted up to this log position would survive a power cut. `rewrites` counts the `truncate`
@@ -99,20 +99,62 @@ export type ReplicaEvent =
   /** A new session begins a new incarnation: the replica waits to be admitted again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /**
-   * The link to this server broke, so messages on the way may be lost. `unread`: it broke because of this
+   * The link to this server broke, so messages on the way may be lost. `unreadable`: it broke because of this
    * unreadable entry.
    */
-  | { readonly type: 'peer-down'; readonly server: ServerId; readonly unread?: Unread }
+  | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: Unreadable }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
-  /** The turn ends: what the batch has caused is sent in one piece. */
+  /** The iteration ends: what the batch has caused is sent in one piece. */
   | { readonly type: 'flush' }
+
+export type ExtensionEvent = Extract<ReplicaEvent, { type: 'returned' | 'changes' | 'store-flushed' }>
+
+const CORE_MESSAGES = [
+  'append',
+  'ack',
+  'version-query',
+  'version-reply',
+  'barrier',
+  'barrier-reply',
+  'link-request',
+  'link-accept',
+  'snapshot-page',
+  'snapshot-ack',
+  'config',
+  'config-request',
+] as const
+const CORE_MESSAGE_SET: ReadonlySet<string> = new Set(CORE_MESSAGES)
+
+export type CoreMessage = Extract<ChainMessage, { type: (typeof CORE_MESSAGES)[number] }>
+export type ExtensionMessage = Exclude<ChainMessage, CoreMessage>
+
+export const isCoreMessage = (message: ChainMessage): message is CoreMessage =>
+  CORE_MESSAGE_SET.has(message.type)
 
 type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
 export type ClientRead = Asked<'read'>
 export type ClientWrite = Asked<'write'>
 export type ClientRequest = ClientRead | ClientWrite
 export type ClearedRead = Asked<'cleared-read'>
+
+/** A read that waits in the replica. */
+export interface WaitingRead {
+  readonly request: RequestId
+  readonly command: ReadCommand
+  readonly options: ReadOptions
+  readonly since: Millis
+  readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
+}
+
+/** A read that is about to be answered from the clean store. */
+export type Answerable = ClientRead & {
+  /** The tail has named a commit point after the read began, so it does not matter which keys are dirty. */
+  readonly isAsked?: boolean
+  /** The chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`). */
+  readonly isConfirmed?: boolean
+}
+
 /** A request that has waited in the replica, and may go on now. */
 export type DeferredEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
 
@@ -162,7 +204,7 @@ export interface Outbox {
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**
    * Gives a request back, because one event may end the wait of thousands. It comes again as this event when
-   * its client has its turn: in the order of these calls, and before that client's newer requests. Absent:
+   * its client is served next: in the order of these calls, and before that client's newer requests. Absent:
    * the core handles it at once.
    */
   defer?(event: DeferredEvent): void

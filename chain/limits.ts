@@ -71,7 +71,7 @@ export interface ChainLimits {
   readonly resultBytesMax: number
   /** An idle client session ends after this long. A client never retries for longer than half of it. */
   readonly sessionIdleMs: number
-  /** A link request or question that was not answered is repeated after this long. */
+  /** A link request or query that was not answered is repeated after this long. */
   readonly retryMs: number
   /** Interval of a link's heartbeats. */
   readonly heartbeatMs: number

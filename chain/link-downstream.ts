@@ -1,6 +1,6 @@
 /**
- * The predecessor's end of a link. It answers the handshake, sends what the successor lacks, and hears acks
- * (ARCHITECTURE §4).
+ * The predecessor's end of a link. It sends the entries that the successor lacks and hears its acks (CRAQ
+ * §2.3), and it answers the handshake of a new successor or of a joiner (CRAQ §5.3).
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type Entry, entryBytes } from '../protocol/entry.ts'
@@ -16,6 +16,111 @@ import { chainDurableOf, type DownstreamLink, isTail, type Replica, targetOf } f
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
+
+// Entries and acks.
+
+/**
+ * Sends, at the end of an iteration, the entries that the successor has not been sent and the positions that
+ * it must know.
+ */
+export function pumpDownstream(replica: Replica, out: Outbox): void {
+  const { downstream, log, limits } = replica
+  if (downstream === null || replica.config === null || gathers(replica, downstream)) return
+  if (downstream.sent < log.base.seq) {
+    // The successor was slow for so long that its next entry is no longer kept, so it starts again.
+    out.note(
+      `no longer keeps what ${downstream.server} lacks (from ${downstream.sent + 1}); it must link again`,
+    )
+    replica.downstream = null
+    return
+  }
+  const { appendBytesMax, inFlightBytesMax } = boundsOf(replica)
+  while (
+    downstream.sent < log.last &&
+    downstream.unconfirmedBytes < inFlightBytesMax &&
+    out.maySend?.(downstream.server) !== false
+  ) {
+    const entries: Entry[] = []
+    let bytes = 0
+    let next = asSeq(downstream.sent + 1)
+    while (bytes < appendBytesMax) {
+      const entry = log.entryAt(next)
+      if (entry === null) break
+      entries.push(entry)
+      bytes += entryBytes(entry)
+      next = asSeq(next + 1)
+    }
+    if (entries.length === 0) break
+    sendAppend(replica, downstream, entries, out)
+    downstream.unconfirmed.push({ last: downstream.sent, bytes })
+    downstream.unconfirmedBytes += bytes
+  }
+  const durableNews = chainDurableOf(replica) > downstream.toldDurable
+  const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
+  if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
+    sendAppend(replica, downstream, [], out)
+  }
+  if (downstream.snapshot !== null && downstream.sent === log.last)
+    downstream.snapshot.gathersUntil = asMillis(downstream.sentAt + GATHER_MS)
+}
+
+function sendAppend(
+  replica: Replica,
+  downstream: DownstreamLink,
+  entries: readonly Entry[],
+  out: Outbox,
+): void {
+  const { log, config } = replica
+  const previous = log.positionAt(downstream.sent)
+  if (previous === null || config === null) return
+  const upstreamDurable: Seq = chainDurableOf(replica)
+  out.send(downstream.server, {
+    type: 'append',
+    epoch: config.epoch,
+    attempt: downstream.attempt,
+    previous,
+    entries,
+    upstreamDurable,
+    commit: log.commit.seq,
+    sentAt: replica.nowMs,
+  })
+  downstream.sent = asSeq(downstream.sent + entries.length)
+  downstream.toldDurable = upstreamDurable
+  downstream.toldCommit = log.commit.seq
+  downstream.sentAt = replica.nowMs
+}
+
+/** Takes an ack: the entries up to its commit point become clean here. */
+export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbox): void {
+  const { downstream } = replica
+  if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
+  heardOf(replica, downstream, message)
+  downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
+  // At the tail, the other end is a joiner, which knows commits only from here.
+  if (!isTail(replica)) learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
+}
+
+/** Learns from an ack that the link works, how long a round trip takes, and what need not be sent again. */
+export function heardOf(replica: Replica, downstream: DownstreamLink, message: Ack): void {
+  const from = downstream.server
+  downstream.heardAt = replica.nowMs
+  if (message.echo >= 0) downstream.hopMs = downstream.hopMs * 0.8 + (replica.nowMs - message.echo) * 0.2
+  invariant(
+    'InprocessRequests',
+    message.received <= downstream.sent,
+    () => `${replica.chain}: ${from} says it received ${message.received}, ${downstream.sent} were sent`,
+  )
+  downstream.received = asSeq(Math.max(downstream.received, message.received))
+  let confirmed = 0
+  for (const { last, bytes } of downstream.unconfirmed) {
+    if (last > downstream.received) break
+    downstream.unconfirmedBytes -= bytes
+    confirmed++
+  }
+  if (confirmed > 0) downstream.unconfirmed.splice(0, confirmed)
+}
+
+// The handshake.
 
 /**
  * An empty joiner gets a snapshot instead of more entries than this, even if all of them are kept. Entries
@@ -91,85 +196,13 @@ function commonPosition(replica: Replica, message: LinkRequest): Position | null
   return replica.log.has(message.commit) ? message.commit : null
 }
 
-export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbox): void {
-  const { downstream } = replica
-  if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
-  heardOf(replica, downstream, message)
-  downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
-  // At the tail, the other end is a joiner, which knows commits only from here.
-  if (!isTail(replica)) learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
-}
-
-/** Learns from an ack that the link lives, how long a round trip takes, and what need not be sent again. */
-export function heardOf(replica: Replica, downstream: DownstreamLink, message: Ack): void {
-  const from = downstream.server
-  downstream.heardAt = replica.nowMs
-  if (message.echo >= 0) downstream.hopMs = downstream.hopMs * 0.8 + (replica.nowMs - message.echo) * 0.2
-  invariant(
-    'InprocessRequests',
-    message.received <= downstream.sent,
-    () => `${replica.chain}: ${from} says it received ${message.received}, ${downstream.sent} were sent`,
-  )
-  downstream.received = asSeq(Math.max(downstream.received, message.received))
-  let confirmed = 0
-  for (const { last, bytes } of downstream.unconfirmed) {
-    if (last > downstream.received) break
-    downstream.unconfirmedBytes -= bytes
-    confirmed++
-  }
-  if (confirmed > 0) downstream.unconfirmed.splice(0, confirmed)
-}
-
-/**
- * Sends, at the end of an iteration, the entries that the successor has not been sent and the positions that
- * it must know.
- */
-export function pumpDownstream(replica: Replica, out: Outbox): void {
-  const { downstream, log, limits } = replica
-  if (downstream === null || replica.config === null || gathers(replica, downstream)) return
-  if (downstream.sent < log.base.seq) {
-    // The successor was slow for so long that its next entry is no longer kept, so it starts again.
-    out.note(
-      `no longer keeps what ${downstream.server} lacks (from ${downstream.sent + 1}); it must link again`,
-    )
-    replica.downstream = null
-    return
-  }
-  const { appendBytesMax, inFlightBytesMax } = boundsOf(replica)
-  while (
-    downstream.sent < log.last &&
-    downstream.unconfirmedBytes < inFlightBytesMax &&
-    out.maySend?.(downstream.server) !== false
-  ) {
-    const entries: Entry[] = []
-    let bytes = 0
-    let next = asSeq(downstream.sent + 1)
-    while (bytes < appendBytesMax) {
-      const entry = log.entryAt(next)
-      if (entry === null) break
-      entries.push(entry)
-      bytes += entryBytes(entry)
-      next = asSeq(next + 1)
-    }
-    if (entries.length === 0) break
-    sendAppend(replica, downstream, entries, out)
-    downstream.unconfirmed.push({ last: downstream.sent, bytes })
-    downstream.unconfirmedBytes += bytes
-  }
-  const durableNews = chainDurableOf(replica) > downstream.toldDurable
-  const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
-  if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
-    sendAppend(replica, downstream, [], out)
-  }
-  if (downstream.snapshot !== null && downstream.sent === log.last)
-    downstream.snapshot.gathersUntil = asMillis(downstream.sentAt + GATHER_MS)
-}
+// The pace of a joiner.
 
 const GATHER_MS = 25
 
 /**
  * Whether entries wait, so that more of them leave together. No write waits for a joiner that still copies,
- * and each message costs both servers a turn, and the joiner a sync of its log. If the joiner lags, or no
+ * and each message costs both servers an iteration, and the joiner a sync of its log. If the joiner lags, or no
  * clients are here to profit, nothing is gathered.
  */
 const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
@@ -186,30 +219,4 @@ function boundsOf(replica: Replica): Pick<ChainLimits, 'appendBytesMax' | 'inFli
     appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / 4),
     inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax),
   }
-}
-
-function sendAppend(
-  replica: Replica,
-  downstream: DownstreamLink,
-  entries: readonly Entry[],
-  out: Outbox,
-): void {
-  const { log, config } = replica
-  const previous = log.positionAt(downstream.sent)
-  if (previous === null || config === null) return
-  const upstreamDurable: Seq = chainDurableOf(replica)
-  out.send(downstream.server, {
-    type: 'append',
-    epoch: config.epoch,
-    attempt: downstream.attempt,
-    previous,
-    entries,
-    upstreamDurable,
-    commit: log.commit.seq,
-    sentAt: replica.nowMs,
-  })
-  downstream.sent = asSeq(downstream.sent + entries.length)
-  downstream.toldDurable = upstreamDurable
-  downstream.toldCommit = log.commit.seq
-  downstream.sentAt = replica.nowMs
 }

@@ -1,14 +1,14 @@
 /**
- * The successor's end of a link (ARCHITECTURE §4; CRAQ §5.3): the handshake with the predecessor, its
- * appends, and acks. A joiner has the same link to the tail. Every lost message shows as a gap, and a gap
- * makes the successor shake hands again.
+ * The successor's end of a link. It receives entries and sends acks (CRAQ §2.3), and it begins the handshake
+ * by which a new link finds where to go on (CRAQ §5.3). A joiner has the same link to the tail. Every lost
+ * message shows as a gap, and a gap makes the successor shake hands again.
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
+import { answerHeldBarriers } from './barrier.ts'
 import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
-import { answerHeldBarriers } from './read-path.ts'
 import { persistRewrite } from './recovery/rewrite.ts'
 import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
 import { hasGivenUp, isDamaged } from './recovery/unreadable.ts'
@@ -17,6 +17,96 @@ import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>
 type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
+
+// Entries and acks.
+
+/** Takes the predecessor's entries as dirty ones, and learns how far they are durable above. */
+export function onAppend(replica: Replica, from: ServerId, message: Append, out: Outbox): void {
+  const { upstream, log } = replica
+  if (
+    upstream === null ||
+    upstream.server !== from ||
+    upstream.attempt !== message.attempt ||
+    !upstream.linked
+  )
+    return
+  upstream.heardAt = replica.nowMs
+  upstream.echo = message.sentAt
+  if (message.entries.some((entry, i) => entry.seq !== message.previous.seq + 1 + i)) {
+    out.note(`${from} sends entries that do not follow each other: links again`)
+    return relinkUpstream(replica, out)
+  }
+  // Rule: gap-ignored
+  if (message.previous.seq > log.last) {
+    out.note(`lacks entries ${log.last + 1} to ${message.previous.seq}: links again`)
+    return relinkUpstream(replica, out)
+  }
+  upstream.told = true
+  // Ack heartbeats. Do not ack a bare durability update, because the commit that it leads to is acked anyway.
+  if (message.entries.length === 0 && replica.nowMs - upstream.ackedAt >= replica.limits.heartbeatMs / 2)
+    upstream.ackWanted = true
+  for (const entry of message.entries) {
+    if (entry.seq <= log.last) {
+      const held = log.positionAt(entry.seq)
+      const same = held === null || held.epoch === entry.epoch
+      invariant(
+        'UpdatePropagation',
+        same,
+        () => `${replica.chain}: entry ${entry.seq} of epoch ${held?.epoch} and of ${entry.epoch}`,
+      )
+      continue
+    }
+    takeEntry(replica, entry, out)
+  }
+  if (message.upstreamDurable > replica.upstreamDurable) {
+    replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
+  }
+  // A replica that does not serve yet learns commits from its source: its own acks decide nothing.
+  const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
+  if (mayLearn && message.commit > log.commit.seq)
+    advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
+  advance(replica, out)
+}
+
+/** Takes the next step after something has become durable, linked or whole. */
+export function advance(replica: Replica, out: Outbox): void {
+  advanceIncoming(replica, out)
+  if (holdsTarget(replica)) caughtUp(replica, out)
+  recommit(replica, out)
+  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldBarriers(replica, out)
+}
+
+/**
+ * Number of received entries after which an ack is sent even if nothing has committed. Until then they take
+ * room on the link, which other chains may need for the very commit that is waited for.
+ */
+const ACK_EVERY = 256
+
+/** Acks the changes since the last ack. An ack is a watermark, and one in each iteration is enough. */
+export function sendAck(replica: Replica, out: Outbox): void {
+  const { upstream, config, log, limits } = replica
+  if (upstream === null || !upstream.linked || config === null) return
+  const news = log.commit.seq > upstream.ackedCommit
+  const window =
+    log.last - upstream.ackedReceived >= ACK_EVERY ||
+    log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax
+  if (!news && !window && !upstream.ackWanted) return
+  out.send(upstream.server, {
+    type: 'ack',
+    epoch: config.epoch,
+    attempt: upstream.attempt,
+    commit: log.commit.seq,
+    received: log.last,
+    echo: upstream.echo,
+  })
+  upstream.ackedCommit = log.commit.seq
+  upstream.ackedReceived = log.last
+  upstream.ackedBytes = log.addedBytes
+  upstream.ackWanted = false
+  upstream.ackedAt = replica.nowMs
+}
+
+// The handshake.
 
 /** Forgets the handshake with the old source, and begins one with the new source if there is one. */
 export function relinkUpstream(replica: Replica, out: Outbox): void {
@@ -108,57 +198,12 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
     () =>
       `${replica.chain} at ${replica.self}: link from ${from.epoch}/${from.seq}, log ends at ${log.last}, commit ${log.commit.seq}`,
   )
+  // Rule: no-truncation
   if (from.seq === log.last) return
   out.note(`drops ${log.last - from.seq} dirty entries above ${from.seq} that its predecessor does not hold`)
   log.truncate(from.seq)
   replica.upstreamDurable = asSeq(Math.min(replica.upstreamDurable, from.seq))
   persistRewrite(replica, { type: 'truncate', to: from }, out)
-}
-
-export function onAppend(replica: Replica, from: ServerId, message: Append, out: Outbox): void {
-  const { upstream, log } = replica
-  if (
-    upstream === null ||
-    upstream.server !== from ||
-    upstream.attempt !== message.attempt ||
-    !upstream.linked
-  )
-    return
-  upstream.heardAt = replica.nowMs
-  upstream.echo = message.sentAt
-  if (message.entries.some((entry, i) => entry.seq !== message.previous.seq + 1 + i)) {
-    out.note(`${from} sends entries that do not follow each other: links again`)
-    return relinkUpstream(replica, out)
-  }
-  if (message.previous.seq > log.last) {
-    out.note(`lacks entries ${log.last + 1} to ${message.previous.seq}: links again`)
-    return relinkUpstream(replica, out)
-  }
-  upstream.told = true
-  // Ack heartbeats. Do not ack a bare durability update, because the commit that it leads to is acked anyway.
-  if (message.entries.length === 0 && replica.nowMs - upstream.ackedAt >= replica.limits.heartbeatMs / 2)
-    upstream.ackWanted = true
-  for (const entry of message.entries) {
-    if (entry.seq <= log.last) {
-      const held = log.positionAt(entry.seq)
-      const same = held === null || held.epoch === entry.epoch
-      invariant(
-        'UpdatePropagation',
-        same,
-        () => `${replica.chain}: entry ${entry.seq} of epoch ${held?.epoch} and of ${entry.epoch}`,
-      )
-      continue
-    }
-    takeEntry(replica, entry, out)
-  }
-  if (message.upstreamDurable > replica.upstreamDurable) {
-    replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
-  }
-  // A replica that does not serve yet learns commits from its source: its own acks decide nothing.
-  const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
-  if (mayLearn && message.commit > log.commit.seq)
-    advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
-  advance(replica, out)
 }
 
 export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
@@ -178,17 +223,16 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
   advanceIncoming(replica, out)
 }
 
-/** Takes the next step after something has become durable, linked or whole. */
-export function advance(replica: Replica, out: Outbox): void {
-  advanceIncoming(replica, out)
-  const { upstream, config } = replica
-  // Wait for `told`: a tail that has just died may have shown everything that was durable above it, so its
-  // heir must know that position before it serves.
-  if (upstream?.told && upstream.target !== null && config !== null && replica.incoming === null) {
-    if (durableOf(replica) >= upstream.target) caughtUp(replica, out)
-  }
-  recommit(replica, out)
-  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldBarriers(replica, out)
+/** Whether this replica durably holds all that its source held at the handshake. */
+function holdsTarget(replica: Replica): boolean {
+  const { upstream } = replica
+  if (upstream === null || upstream.target === null || replica.incoming !== null) return false
+  // A tail that has just died may have shown everything that was durable above it. So the next tail must know
+  // that position before it serves.
+  // Rule: heir-not-told
+  if (!upstream.told) return false
+  // Rule: no-handoff
+  return durableOf(replica) >= upstream.target
 }
 
 /**
@@ -217,32 +261,26 @@ function caughtUp(replica: Replica, out: Outbox): void {
   }
 }
 
-/** Acks the changes since the last ack. An ack is a watermark, and one a turn is enough. */
-export function sendAck(replica: Replica, out: Outbox): void {
-  const { upstream, config, log, limits } = replica
-  if (upstream === null || !upstream.linked || config === null) return
-  const news = log.commit.seq > upstream.ackedCommit
-  const window =
-    log.last - upstream.ackedReceived >= ACK_EVERY ||
-    log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax
-  if (!news && !window && !upstream.ackWanted) return
-  out.send(upstream.server, {
-    type: 'ack',
-    epoch: config.epoch,
-    attempt: upstream.attempt,
-    commit: log.commit.seq,
-    received: log.last,
-    echo: upstream.echo,
-  })
-  upstream.ackedCommit = log.commit.seq
-  upstream.ackedReceived = log.last
-  upstream.ackedBytes = log.addedBytes
-  upstream.ackWanted = false
-  upstream.ackedAt = replica.nowMs
+// Broken links.
+
+/** Repeats a handshake that was not answered, and begins a new one if the link has gone silent. */
+export function repairUpstream(replica: Replica, out: Outbox): void {
+  const { upstream, incoming, limits, nowMs } = replica
+  if (upstream === null) return
+  if (!upstream.linked) {
+    if (nowMs - upstream.requestedAt >= limits.retryMs) requestLink(replica, out)
+    return
+  }
+  const silent = nowMs - upstream.heardAt >= limits.retryMs * 4
+  const stuck =
+    incoming !== null && incoming.upTo === null && nowMs - incoming.progressAt >= limits.retryMs * 8
+  if (stuck) incoming.progressAt = nowMs
+  if (silent || stuck) relinkUpstream(replica, out)
 }
 
 /**
- * Number of received entries after which an ack is sent even if nothing has committed. Until then they take
- * room on the link, which other chains may need for the very commit that is waited for.
+ * Messages on the way are lost, and their receiver notices the gap. To shake hands at once only saves time.
  */
-const ACK_EVERY = 256
+export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): void {
+  if (replica.upstream?.server === server && replica.upstream.linked) relinkUpstream(replica, out)
+}

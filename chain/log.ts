@@ -1,13 +1,5 @@
-import { OPERATORS } from '../protocol/access.ts'
-import { isReserved } from '../protocol/collections.ts'
-import {
-  type Entry,
-  emptyEntry,
-  entryBytes,
-  resultBytes,
-  versionOfWrite,
-  type Write,
-} from '../protocol/entry.ts'
+import type { Versioned } from '../protocol/commands.ts'
+import { type Entry, emptyEntry, entryBytes, versionOfWrite, type Write } from '../protocol/entry.ts'
 import {
   asSeq,
   type Key,
@@ -15,9 +7,7 @@ import {
   NO_EPOCH,
   NO_SEQ,
   type Position,
-  type RequestNumber,
   type Seq,
-  type SessionId,
   samePosition,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
@@ -32,14 +22,18 @@ export interface DirtyVersion {
   readonly receivedAt: Millis
 }
 
+/** Returns a dirty version as clients see it; null if it deletes the key. */
+export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null =>
+  write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
+
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
 /** Takes the place of an entry that is no longer held, so that its values can be freed. */
 const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
 
 /**
  * The part of a chain's log that a replica keeps in memory. It holds everything above `commit` (dirty), and
- * below it what a successor or joiner may still lack. Dirty entries are indexed by key and by request, but
- * only when somebody asks: only the head looks for requests, and many entries commit before a read comes.
+ * below it what a successor or joiner may still lack. Dirty entries are indexed by key, but only when
+ * somebody asks, because many entries commit before a read comes.
  */
 export class Log {
   /** The oldest entries, all clean, in packs of `KEPT_TOGETHER`. */
@@ -61,23 +55,10 @@ export class Log {
   #dirtyBytes = 0
   /** Size of all entries that were ever added. */
   addedBytes = 0
-  /**
-   * The shift of the entry at `commit`; null: this log has not seen that entry. The store knows it then (see
-   * `version-clock.ts`).
-   */
-  cleanShift: number | null = null
-  /** Whether any entry was ever added that has a part of a collection. */
-  hasParts = false
-  /** The dirty entries up to these seqs are in the index of keys, and in that of requests. */
+  /** The dirty entries up to this seq are in the index of keys. */
   #keysUpTo = 0
-  #requestsUpTo = 0
   /** Nearly every dirty key has a single dirty version, and an array for each would be most of this index. */
   readonly #dirtyKeys = new ShortLivedMap<Key, DirtyVersion | DirtyVersion[]>()
-  readonly #dirtyRequests = new ShortLivedMap<SessionId, ShortLivedMap<RequestNumber, Seq>>()
-  readonly #dirtyResultBytes = new ShortLivedMap<SessionId, number>()
-  readonly #dirtyOpens = new Map<SessionId, string>()
-  readonly #dirtyOpensOf = new Map<string, number>()
-  readonly #dirtyExpiries = new Set<SessionId>()
 
   get base(): Position {
     return this.#base
@@ -134,11 +115,9 @@ export class Log {
     this.#bytes += bytes
     this.#dirtyBytes += bytes
     this.addedBytes += bytes
-    for (const { key } of entry.writes) this.hasParts ||= isReserved(key)
-    this.#indexSessions(entry)
   }
 
-  /** Returns the place in `#entries` of the first dirty entry above a seq. */
+  /** Returns the index in `#entries` of the first dirty entry above a seq. */
   #firstDirtyAbove(seq: number): number {
     return this.#skip + Math.max(seq, this.#commit.seq) - this.#front.seq
   }
@@ -156,16 +135,6 @@ export class Log {
     return this.#dirtyKeys
   }
 
-  /** Brings the index of requests up to date, and returns it. */
-  #byRequest() {
-    for (let at = this.#firstDirtyAbove(this.#requestsUpTo); at < this.#entries.length; at++) {
-      const entry = this.#entries[at] as Entry
-      this.#indexRequest(entry)
-      this.#requestsUpTo = entry.seq
-    }
-    return this.#dirtyRequests
-  }
-
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
     const versions = this.#dirtyKeys.get(key)
@@ -174,48 +143,11 @@ export class Log {
     else this.#dirtyKeys.set(key, [versions, version])
   }
 
-  #indexSessions({ seq, sessions }: Entry): void {
-    if (sessions === null) return
-    if (sessions.opens) this.#indexOpening(seq, sessions.owner ?? OPERATORS)
-    for (const session of sessions.expired ?? []) this.#dirtyExpiries.add(session)
-  }
-
-  #indexRequest(entry: Entry): void {
-    if (entry.origin === null) return
-    const { session, requestNumber } = entry.origin
-    const requests = this.#dirtyRequests.get(session) ?? new ShortLivedMap()
-    if (requests.size === 0) this.#dirtyRequests.set(session, requests)
-    requests.set(requestNumber, entry.seq)
-    this.#countResult(session, resultBytes(entry.origin.result))
-  }
-
-  #indexOpening(seq: Seq, owner: string): void {
-    this.#dirtyOpens.set(seq as number as SessionId, owner)
-    this.#dirtyOpensOf.set(owner, this.openingCountOf(owner) + 1)
-  }
-
-  #forgetOpening(session: SessionId): void {
-    const owner = this.#dirtyOpens.get(session)
-    if (owner === undefined) return
-    this.#dirtyOpens.delete(session)
-    const left = this.openingCountOf(owner) - 1
-    if (left > 0) this.#dirtyOpensOf.set(owner, left)
-    else this.#dirtyOpensOf.delete(owner)
-  }
-
-  #countResult(session: SessionId, bytes: number): void {
-    if (bytes === 0) return
-    const sum = (this.#dirtyResultBytes.get(session) ?? 0) + bytes
-    if (sum === 0) this.#dirtyResultBytes.delete(session)
-    else this.#dirtyResultBytes.set(session, sum)
-  }
-
   /** Marks the entry after `commit` clean and returns it. */
   commitNext(): Entry {
     const entry = this.entryAt(asSeq(this.#commit.seq + 1))
     if (entry === null) throw new RangeError(`log: nothing above commit ${this.#commit.seq}`)
     this.#commit = { epoch: entry.epoch, seq: entry.seq }
-    this.cleanShift = entry.shift ?? 0
     this.#dirtyBytes -= entryBytes(entry)
     if (entry.seq <= this.#keysUpTo)
       for (const write of entry.writes) {
@@ -223,15 +155,6 @@ export class Log {
         if (Array.isArray(versions) && versions.length > 1) versions.shift()
         else this.#dirtyKeys.delete(write.key)
       }
-    if (entry.sessions?.opens) this.#forgetOpening(entry.seq as number as SessionId)
-    if (entry.sessions?.expired)
-      for (const session of entry.sessions.expired) this.#dirtyExpiries.delete(session)
-    if (entry.origin !== null && entry.seq <= this.#requestsUpTo) {
-      const requests = this.#dirtyRequests.get(entry.origin.session)
-      requests?.delete(entry.origin.requestNumber)
-      this.#countResult(entry.origin.session, -resultBytes(entry.origin.result))
-      if (requests?.size === 0) this.#dirtyRequests.delete(entry.origin.session)
-    }
     return entry
   }
 
@@ -242,10 +165,7 @@ export class Log {
     for (const entry of dirty) this.#bytes -= entryBytes(entry)
     this.#receivedAt.length = this.#entries.length
     this.#clearDirty()
-    for (const entry of this.#entries.slice(this.#firstDirtyAbove(0))) {
-      this.#dirtyBytes += entryBytes(entry)
-      this.#indexSessions(entry)
-    }
+    for (const entry of this.#entries.slice(this.#firstDirtyAbove(0))) this.#dirtyBytes += entryBytes(entry)
   }
 
   /** Forgets everything: the log goes on after `base`, which counts as committed. */
@@ -258,20 +178,13 @@ export class Log {
     this.#front = base
     this.#base = base
     this.#commit = base
-    this.cleanShift = null
     this.#clearDirty()
   }
 
   #clearDirty(): void {
     this.#dirtyBytes = 0
     this.#keysUpTo = 0
-    this.#requestsUpTo = 0
     this.#dirtyKeys.clear()
-    this.#dirtyRequests.clear()
-    this.#dirtyResultBytes.clear()
-    this.#dirtyOpens.clear()
-    this.#dirtyOpensOf.clear()
-    this.#dirtyExpiries.clear()
   }
 
   /**
@@ -330,28 +243,5 @@ export class Log {
   }
   dirtyKeys(): IterableIterator<Key> {
     return this.#byKey().keys()
-  }
-  /** Seq of the dirty entry that answers this request, or null. */
-  dirtyRequest(session: SessionId, requestNumber: RequestNumber): Seq | null {
-    return this.#byRequest().get(session)?.get(requestNumber) ?? null
-  }
-  /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
-  dirtyResults(session: SessionId): { readonly count: number; readonly bytes: number } {
-    const count = this.#byRequest().get(session)?.size ?? 0
-    return { count, bytes: this.#dirtyResultBytes.get(session) ?? 0 }
-  }
-  expiresSession(session: SessionId): boolean {
-    return this.#dirtyExpiries.has(session)
-  }
-  /** Returns the owner of a session that a dirty entry opens; null if none does. */
-  openerOf(session: SessionId): string | null {
-    return this.#dirtyOpens.get(session) ?? null
-  }
-  /** Sessions that dirty entries open. */
-  get openingCount(): number {
-    return this.#dirtyOpens.size
-  }
-  openingCountOf(owner: string): number {
-    return this.#dirtyOpensOf.get(owner) ?? 0
   }
 }

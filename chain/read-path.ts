@@ -1,51 +1,52 @@
 /**
- * Apportioned queries (CRAQ §2.3, ARCHITECTURE §3.3, §6). If its keys are clean, a strong read is answered
- * here, under a lease. If a key is dirty, a replica other than the tail asks the tail what has committed.
- * Without a lease, a barrier travels the chain like a write. If a key is past its time, the replica asks the
- * head (`expiry-reads.ts`).
+ * Apportioned queries (CRAQ §2.3): any replica answers a strong read. If the keys are clean, it answers at
+ * once. If one is dirty, it asks the tail what has committed, and answers with that version.
  *
- * Reads that arrive while a question is in flight share the next one. To join the one in flight would not be
- * linearizable, because its answer may be older than they are.
+ * Departs: a version query names no key. The tail answers with its commit point, which holds for all keys, so
+ * one query serves many reads. Both replicas also need a lease; `barrier.ts` has the way without one.
  */
 
 import { tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
 import type { Key, Seq, ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { delegate } from './client-caches/delegations.ts'
-import { failure } from './commands/refusals.ts'
+import { failure, refuseReadFields } from './commands/refusals.ts'
 import { learnCommit, recommit } from './commit.ts'
-import type { ClearedRead, Holder, Outbox } from './events.ts'
-import { awaitsVerdict, expiredOf, pageUpToExpired } from './expiry/expiry-reads.ts'
-import { answerCall } from './programs/programs.ts'
-import { type AllKeys, refuseUsed, UsedKeys } from './programs/undeclared-keys.ts'
-import { pageOf, SKIPPED_MAX } from './scans/newest-page.ts'
-import { type Answerable, areToCome, ownKeyCount, ownKeys, versionToRead } from './slots/slot-owner.ts'
-import { isHead, isLeaseValid, isTail, type Replica, selfMember, type WaitingRead } from './state.ts'
-import type { StoredItem } from './store/clean-store.ts'
+import type { Answerable, ClearedRead, ClientRead, Holder, Outbox, WaitingRead } from './events.ts'
+import type { Query, Replica } from './state.ts'
+import { isLeaseValid, isTail, selfMember } from './state.ts'
 
-/** Answers a read at once if this replica may. Otherwise the read waits for the next question. */
-export function strongRead(replica: Replica, read: WaitingRead, out: Outbox): void {
-  if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out)
-  replica.waitingReads.push(read)
+export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
+  const refusal = refuseRead(replica, read.command)
+  if (refusal !== null) return out.reply(read.request, refusal)
+  if (!replica.hooks.admitRead(replica, read, out)) return
+  if (replica.tailReadsOnly && !isTail(replica)) return out.reply(read.request, notTheTail(replica))
+  strongRead(replica, read, out, read.holder)
+}
+
+/** Answers a read at once if this replica may. Otherwise the read waits for the next query. */
+export function strongRead(replica: Replica, read: ClientRead, out: Outbox, holder?: Holder): void {
+  // Nearly every read takes this path, so it allocates nothing but the answer.
+  if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out, holder)
+  // The read must not join the query in flight: that answer may be older than the read.
+  // Rule: share-question-in-flight
+  replica.waitingReads.push(waitingReadOf(replica, read))
 }
 
 /**
- * Whether this replica may answer a strong read without asking the tail. Two more checks apply: `refuseRead`
- * has checked that the replica serves, and `versionToRead` will check that the slots may be read here.
- * What is dirty at the tail has not committed, so the tail's clean versions are the newest committed ones.
+ * Whether this serving replica may answer a strong read without asking the tail. What is dirty at the tail
+ * has not committed, so the tail's clean versions are always the newest committed ones.
  */
-export const mayAnswerHere = (replica: Replica, command: ReadCommand): boolean =>
-  isLeaseValid(replica) && (isTail(replica) || !touchesDirty(replica, command))
-
-export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
-  replica.counters.localReads++
-  answerClean(replica, read, out, holder)
+export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
+  // Rule: no-lease-check
+  if (!isLeaseValid(replica)) return false
+  return isTail(replica) || !touchesDirty(replica, command)
 }
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   if (!replica.log.hasDirtyKeys) return false
   if (command.type !== 'scan') {
+    // Rule: dirty-reads
     for (const key of command.keys) if (replica.log.isDirty(key)) return true
     return false
   }
@@ -53,69 +54,29 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   return false
 }
 
-/**
- * Reads the clean store, which stands exactly at `commit`: an atomic snapshot of any number of keys.
- * If the slots of the keys have moved or are moving, `versionToRead` may refuse the read or let it wait.
- *
- * @param holder - the client that may go on to answer this read by itself. Absent: nobody may.
- */
-export function answerClean(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
-  const { request, command } = read
-  const at = versionToRead(replica, read, out)
-  if (at === null) return
-  if (command.type === 'get') {
-    const values = valuesOf(replica, command.keys, (key) => replica.store.get(key))
-    if (values === null) return out.reply(request, tooLarge(replica))
-    if (awaitsVerdict(replica, read, expiredOf(command.keys, values, replica.wallMs))) return
-    const result = { type: 'values', values, committed: true, at } as const
-    const delegation = holder === undefined ? null : delegate(replica, command, holder, values[0] ?? null)
-    return out.reply(request, delegation === null ? result : { delegation, ...result })
-  }
-  if (command.type === 'call') {
-    const used = new UsedKeys(command, replica.config)
-    const expired: StoredItem[] = []
-    const answer = answerCall(command, replica, at, used, (item) => expired.push(item))
-    if (isDiscarded(replica, read, used.all, out) || awaitsVerdict(replica, read, expired)) return
-    return out.reply(request, answer)
-  }
-  const { prefix, after, limit } = command
-  const page = pageOf(replica.store, {
-    prefix,
-    after,
-    limit,
-    bytesMax: replica.limits.pageBytesMax,
-    isOwn: ownKeys(replica),
-    skippedMax: SKIPPED_MAX,
-  })
-  const { items, more } = pageUpToExpired(replica, read, page)
-  if (awaitsVerdict(replica, read, items)) return
-  const keyCount = prefix === '' ? ownKeyCount(replica) : null
-  out.reply(request, {
-    type: 'page',
-    keys: items.map((item) => item.key),
-    values: items,
-    more,
-    committed: true,
-    at,
-    ...(page.skippedTo !== undefined && { skippedTo: page.skippedTo }),
-    ...(keyCount !== null && { keyCount }),
-  })
+// A clean read.
+
+export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
+  replica.counters.localReads++
+  answerClean(replica, read, out, holder)
 }
 
 /**
- * Checks the undeclared keys that a program has read. @returns whether its run is discarded: the read was
- * refused, or waits and will run again.
+ * Reads the clean store, which stands exactly at the commit point: an atomic snapshot of any number of keys.
+ *
+ * @param holder - the client that may cache the answer. Absent: nobody may.
  */
-function isDiscarded(replica: Replica, read: Answerable, all: AllKeys | null, out: Outbox): boolean {
-  if (all === null) return false
-  if (!read.isAsked && !mayAnswerHere(replica, all)) {
-    const { request, command, options, verdictAtWallMs } = read
-    replica.waitingReads.push({ request, command, options, since: replica.nowMs, verdictAtWallMs })
-    return true
-  }
-  const refusal = refuseUsed(all, replica, areToCome(replica, all.keys))
-  if (refusal !== null) out.reply(read.request, refusal)
-  return refusal !== null || versionToRead(replica, read, out, all) === null
+export function answerClean(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
+  const { hooks, store } = replica
+  const { request, command } = read
+  const at = hooks.admitCleanRead(replica, read, out)
+  if (at === null) return
+  if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out)
+  // Rule: expired-key-hidden
+  const values = valuesOf(replica, command.keys, (key) => store.get(key))
+  if (values === null) return out.reply(request, tooLarge(replica))
+  const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
+  if (answer !== null) out.reply(request, answer)
 }
 
 /** Returns null if the values are larger than one reply may be; the remaining keys are not looked up then. */
@@ -135,36 +96,32 @@ export function valuesOf(
   return values
 }
 
-export const tooLarge = ({ limits }: Replica): Failure =>
-  failure(
-    'TOO_LARGE',
-    `get: the values of these keys have more than ${limits.readBytesMax} bytes together; read fewer at a time`,
-  )
+// A dirty read.
 
-/** Sends the next question, if reads wait for one and none is in flight. Called when a turn ends. */
-export function askNext(replica: Replica, out: Outbox): void {
-  if (replica.question !== null || replica.waitingReads.length === 0 || replica.config === null) return
-  const reads = replica.waitingReads
+export const waitingReadOf = (
+  { nowMs }: Replica,
+  { request, command, options, verdictAtWallMs }: ClientRead,
+): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs })
+
+/** Asks the tail for its commit point, once for all reads that wait. Called when an iteration ends. */
+export function sendVersionQuery(replica: Replica, out: Outbox): void {
+  const { config, counters, log } = replica
+  const query = beginQuery(replica, 'version')
+  if (query === null || config === null) return
+  counters.versionQueries++
+  counters.versionQueryReads += query.reads.length
+  const tail = tailOf(config)
+  if (isTail(replica)) onVersionReply(replica, query.id, log.commit.seq, out)
+  else if (tail !== null)
+    out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: query.id })
+}
+
+/** Makes the waiting reads those of a new query. @returns null if none waits, or a query is in flight. */
+export function beginQuery(replica: Replica, kind: Query['kind']): Query | null {
+  if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
+  replica.query = { id: ++replica.queries, kind, askedAt: replica.nowMs, reads: replica.waitingReads }
   replica.waitingReads = []
-  const kind = isLeaseValid(replica) && !replica.barrierNext ? 'version' : 'barrier'
-  replica.barrierNext = false
-  const id = ++replica.questions
-  replica.question = { id, kind, askedAt: replica.nowMs, reads }
-  const { epoch } = replica.config
-  if (kind === 'version') {
-    replica.counters.versionQueries++
-    replica.counters.versionQueryReads += reads.length
-    const tail = tailOf(replica.config)
-    if (isTail(replica)) return onVersionReply(replica, id, replica.log.commit.seq, out)
-    if (tail !== null) out.send(tail.server, { type: 'version-query', epoch, query: id })
-    return
-  }
-  replica.counters.barriers++
-  replica.counters.barrierReads += reads.length
-  const head = replica.config.members[0]
-  if (isHead(replica)) onBarrier(replica, id, replica.self, out)
-  else if (head !== undefined)
-    out.send(head.server, { type: 'barrier', epoch, query: id, origin: replica.self })
+  return replica.query
 }
 
 /**
@@ -178,61 +135,27 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
 }
 
 /** Whether the chain cannot have committed anything without this replica, so that others may rely on it. */
-export const isSurelyMember = (replica: Replica): boolean =>
-  replica.serving && isLeaseValid(replica) && selfMember(replica)?.leaving === false
+export function isSurelyMember(replica: Replica): boolean {
+  // Rule: tail-without-lease
+  if (!isLeaseValid(replica)) return false
+  // Rule: leaving-tail-answers
+  if (selfMember(replica)?.leaving !== false) return false
+  return replica.serving
+}
 
-export function onVersionReply(replica: Replica, query: number, commit: Seq | null, out: Outbox): void {
-  const { question } = replica
-  // the question was given up
-  if (question === null || question.id !== query || question.kind !== 'version') return
-  replica.question = null
-  if (commit === null || !isLeaseValid(replica)) {
-    // Ask again with a barrier, which relies on epochs and needs no lease (ARCHITECTURE §6).
+/** Takes the tail's answer. If the tail has declined, `commit` is null. */
+export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: Outbox): void {
+  const { query } = replica
+  if (query?.id !== id || query.kind !== 'version') return // the query was given up
+  // Rule: asker-does-not-look-again
+  const hasLease = isLeaseValid(replica)
+  if (commit === null || !hasLease) {
+    // Ask again with a barrier, which relies on epochs and needs no lease.
     replica.barrierNext = true
-    replica.waitingReads.unshift(...question.reads)
-    return
+    return takeBackQuery(replica)
   }
-  answerAsked(replica, question.reads, { commit, proof: 'lease' }, out)
-}
-
-/**
- * Moves a barrier on: the head starts it, each member passes it on behind the entries it has sent, and the
- * tail answers.
- */
-export function onBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
-  if (replica.config === null || selfMember(replica) === null) return
-  // A tail that still waits for its handoff answers right after it (see `answerHeldBarriers`).
-  if (!isTail(replica) || !replica.serving) {
-    replica.barriers.set(origin, query)
-    return
-  }
-  recommit(replica, out)
-  const commit = replica.log.commit.seq
-  if (origin === replica.self) return onBarrierReply(replica, query, commit, out)
-  out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
-}
-
-/** Passes barriers on behind this iteration's entries. Only the order of the link makes them barriers. */
-export function passBarriers(replica: Replica, out: Outbox): void {
-  if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
-  for (const [origin, query] of replica.barriers) {
-    out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query, origin })
-  }
-  replica.barriers.clear()
-}
-
-/** Answers the barriers that waited until this new tail began to serve. */
-export function answerHeldBarriers(replica: Replica, out: Outbox): void {
-  const held = [...replica.barriers]
-  replica.barriers.clear()
-  for (const [origin, query] of held) onBarrier(replica, query, origin, out)
-}
-
-export function onBarrierReply(replica: Replica, query: number, commit: Seq, out: Outbox): void {
-  const { question } = replica
-  if (question === null || question.id !== query || question.kind !== 'barrier') return
-  replica.question = null
-  answerAsked(replica, question.reads, { commit, proof: 'barrier' }, out)
+  replica.query = null
+  answerQuery(replica, query, commit, out)
 }
 
 /**
@@ -240,16 +163,11 @@ export function onBarrierReply(replica: Replica, query: number, commit: Seq, out
  * an ack, so the clean store stands at that point or a newer one. The newer one is safe to show, because the
  * tail committed it before it sent the ack.
  */
-function answerAsked(
-  replica: Replica,
-  reads: readonly WaitingRead[],
-  answer: { readonly commit: Seq; readonly proof: 'lease' | 'barrier' },
-  out: Outbox,
-): void {
-  if (!isTail(replica)) learnCommit(replica, answer.commit, out)
+export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Seq, out: Outbox): void {
+  if (!isTail(replica)) learnCommit(replica, commit, out)
   invariant(
     'ReadUnderLease',
-    replica.serving && (answer.proof === 'barrier' || isLeaseValid(replica)),
+    replica.serving && (kind === 'barrier' || isLeaseValid(replica)),
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
@@ -257,7 +175,8 @@ function answerAsked(
 }
 
 /**
- * Answers a read that has waited, when its client has its turn. The clean store only moves on to newer
+ * Answers a read that has waited. One reply may free thousands, so the runtime gives them back one client
+ * at a time, as `cleared-read` events. The clean store only moves on to newer
  * commits meanwhile, and each of those was the chain's newest at some moment after the read began.
  */
 export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
@@ -270,36 +189,42 @@ export function answerLater(replica: Replica, read: Answerable, out: Outbox): vo
   out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
 }
 
+export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox): void {
+  const { request, command, options } = read
+  if (isStillCleared(replica, read)) answerClean(replica, read, out)
+  else onRead(replica, { request, command, options }, out)
+}
+
 /** Whether such a read may still be answered. If not, it begins again: the store may have been replaced. */
 export const isStillCleared = (replica: Replica, { epoch }: ClearedRead): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
-/**
- * Forgets the question of an older epoch, whose answer would mean nothing. Its reads join the next question
- * (trap 4).
- */
-export function forgetQuestion(replica: Replica): void {
-  takeBackQuestion(replica)
+// Lost queries, and refusals.
+
+/** Gives up the query in flight. Its reads join the next one. */
+export function takeBackQuery(replica: Replica): void {
+  if (replica.query !== null) replica.waitingReads.unshift(...replica.query.reads)
+  replica.query = null
+}
+
+/** Asks again if the query or its answer may be lost. */
+export function repeatQuery(replica: Replica): void {
+  const { query, nowMs, limits } = replica
+  if (query !== null && nowMs - query.askedAt >= limits.retryMs) takeBackQuery(replica)
+}
+
+/** Forgets the query and the barriers of an older epoch, whose answers would mean nothing (trap 4). */
+export function forgetQuery(replica: Replica): void {
+  takeBackQuery(replica)
   replica.barriers.clear()
 }
 
-export function takeBackQuestion(replica: Replica): void {
-  if (replica.question !== null) replica.waitingReads.unshift(...replica.question.reads)
-  replica.question = null
-}
-
-export function repeatQuestion(replica: Replica): void {
-  const { question } = replica
-  if (question === null || replica.nowMs - question.askedAt < replica.limits.retryMs) return
-  takeBackQuestion(replica)
-}
-
 export function abandonReads(replica: Replica, reason: string, out: Outbox): void {
-  forgetQuestion(replica)
-  const reads = [...replica.waitingReads, ...replica.behindReads, ...replica.verdicts.takeAll()]
+  forgetQuery(replica)
+  const reads = replica.waitingReads
   replica.waitingReads = []
-  replica.behindReads = []
   failReads(replica, reads, reason, out)
+  replica.hooks.abandonReads(replica, reason, out)
 }
 
 export function failReads(
@@ -311,3 +236,33 @@ export function failReads(
   const message = `${replica.self} ${reason}; ask another replica`
   for (const { request } of reads) out.reply(request, failure('NOT_SERVING', message))
 }
+
+export function refuseRead(replica: Replica, command: ReadCommand): Failure | null {
+  const { limits } = replica
+  const member = selfMember(replica)
+  if (!replica.serving || member === null || member.leaving) {
+    return failure(
+      'NOT_SERVING',
+      `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
+    )
+  }
+  const { waitingReads, query, hooks } = replica
+  const waiting = waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingCount(replica)
+  if (waiting >= limits.waitingReadsMax) {
+    return failure(
+      'OVERLOADED',
+      `${replica.self}: ${waiting} reads of ${replica.chain} wait; try again later`,
+    )
+  }
+  return refuseReadFields(command, limits)
+}
+
+/** The client has an old map (Chain Replication §2). */
+const notTheTail = ({ self, chain }: Replica): Failure =>
+  failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
+
+export const tooLarge = ({ limits }: Replica): Failure =>
+  failure(
+    'TOO_LARGE',
+    `get: the values of these keys have more than ${limits.readBytesMax} bytes together; read fewer at a time`,
+  )

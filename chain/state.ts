@@ -1,3 +1,4 @@
+/** The state of one replica, and its position in the chain (CRAQ §2.2). */
 import {
   type ChainConfig,
   type Joiner,
@@ -9,29 +10,24 @@ import {
 } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
-import type { ChangesCommand, Failure, ReadCommand, ReadOptions, WriteResult } from '../protocol/commands.ts'
+import type { Failure, WriteResult } from '../protocol/commands.ts'
 import {
   asMillis,
   asSeq,
   type ChainId,
   type Incarnation,
-  type Key,
   type Millis,
   NO_SEQ,
-  type Position,
   type RequestId,
   type Seq,
   type ServerId,
-  type SessionId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { type Background, newBackground } from './background/background-state.ts'
-import { Delegations } from './client-caches/delegation-table.ts'
-import type { ClientRead, ClientRequest, Unread } from './events.ts'
-import { Verdicts } from './expiry/verdict-table.ts'
+import type { Unreadable, WaitingRead } from './events.ts'
+import type { Hooks } from './hooks.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
 import { Log } from './log.ts'
-import { noPrograms, type ProgramRunner } from './programs/programs.ts'
+import type { IncomingSnapshot, OutgoingSnapshot } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
@@ -64,45 +60,6 @@ interface UpstreamLink {
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
-/**
- * How much of the store has been sent: first its keys, then its client sessions, each with its oldest results
- * first.
- */
-export interface SnapshotCursor {
-  /** The last key that was sent; null before the first. */
-  readonly key: Key | null
-  readonly keysDone: boolean
-  /** The last client session that was sent. */
-  readonly session: SessionId
-  /** The session's results were sent up to this seq, and more follow; null: all were sent. */
-  readonly result: Seq | null
-}
-
-/** A snapshot on its way to the successor. */
-export interface OutgoingSnapshot {
-  readonly transfer: number
-  sent: SnapshotCursor
-  sentLast: boolean
-  nextPage: number
-  /** Each page has the cursor before it: after a break, sending begins there again. */
-  unconfirmed: SentPage[]
-  /** Whether clients used this replica while the last confirmed page was on its way. */
-  isBusy: boolean
-  /** The next page is not sent before this time, which belongs to the clients. */
-  pausedUntil: Millis
-  /** During such a pause, new entries are gathered until this time. */
-  gathersUntil: Millis
-}
-
-export interface SentPage {
-  readonly page: number
-  readonly before: SnapshotCursor
-  readonly bytes: number
-  readonly sentAt: Millis
-  /** Number of requests that this replica had answered by then. */
-  readonly requests: number
-}
-
 /** The link to the successor (or, at the tail, to the joiner). */
 export interface DownstreamLink {
   readonly server: ServerId
@@ -125,95 +82,10 @@ export interface DownstreamLink {
   snapshot: OutgoingSnapshot | null
 }
 
-/**
- * A snapshot that is being received. Until it is whole and on the disk, nothing here is durable, clean or
- * servable.
- */
-export interface IncomingSnapshot {
-  readonly transfer: number
-  readonly from: ServerId
-  readonly incarnation: Incarnation
-  nextPage: number
-  /** Entries up to here must be applied over the pages. Null until the last page. */
-  upTo: Seq | null
-  flushing: boolean
-  progressAt: Millis
-}
-
 /** A write whose answer leaves when its entry commits. */
 export interface Waiter {
   readonly request: RequestId
   readonly result: WriteResult | Failure
-}
-
-export interface WaitingRead {
-  readonly request: RequestId
-  readonly command: ReadCommand
-  readonly options: ReadOptions
-  readonly since: Millis
-  readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
-}
-
-/** A request that waits for the next configuration (see `parked.ts`). */
-export interface ParkedRequest {
-  readonly request: RequestId
-  readonly since: Millis
-  /** Sends the client to whoever the next configuration names. Nothing has happened here. */
-  readonly answer: Failure
-  /** Set if this replica may serve the request later: in the next epoch, or when it has yielded in vain. */
-  readonly again?: ClientRequest
-  /** Set if this replica may still answer this read, once `query` has been answered (`slot-reads.ts`). */
-  readonly read?: ClientRead
-  readonly query?: number
-}
-
-/** A question for changes after a position, whose asker has seen everything up to there. */
-export interface WaitingChanges {
-  readonly request: RequestId
-  readonly command: ChangesCommand
-  after: Position
-  readonly since: Millis
-}
-
-/** At most one question is in flight; reads that arrive meanwhile share the next (ARCHITECTURE §3.3). */
-export interface Question {
-  readonly id: number
-  readonly kind: 'version' | 'barrier'
-  readonly askedAt: Millis
-  readonly reads: readonly WaitingRead[]
-}
-
-/** The work of a replica for moves of slots (see `slot-target.ts` and `slot-source.ts`). */
-interface SlotWork {
-  /** The question of another chain's head that is answered once these slots are given up for good. */
-  heldRequest: {
-    readonly from: ServerId
-    readonly message: Extract<ChainMessage, { type: 'slots-request' }>
-  } | null
-  /** The other chain of this move needs none of the entries up to this seq. */
-  copied: { readonly move: number; readonly upTo: Seq } | null
-  /** The newest question to the source in this epoch, and whether it waits for its answer. */
-  question: {
-    readonly id: number
-    readonly askedAt: Millis
-    readonly isOpen: boolean
-    /** Whether its answer led further through the keys, and did not only bring changes. */
-    readonly broughtKeys: boolean
-  } | null
-  /** The search for keys of other chains after this move: the last key that was looked at. */
-  sweep: {
-    readonly ended: number
-    readonly upTo: Key | null
-    readonly isOver: boolean
-    /** The end of the log after the last step. If the log has grown since, clients write. */
-    readonly last: Seq
-    /** Whether the last step has appended deletions. */
-    readonly hasDeleted: boolean
-  } | null
-  /** The move of which this replica holds its whole part, and whether its disk has that. */
-  kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /** The number of the last query for reads of slots that were given up. */
-  queries: number
 }
 
 interface ReplicaCounters {
@@ -225,19 +97,70 @@ interface ReplicaCounters {
   barrierReads: number
 }
 
+/** A request for the tail's commit point, and the reads that wait for the answer (`read-path.ts`). */
+export interface Query {
+  readonly id: number
+  readonly kind: 'version' | 'barrier'
+  readonly askedAt: Millis
+  readonly reads: readonly WaitingRead[]
+}
+
+/**
+ * The part of a replica that belongs to its extensions. Each of them adds its own state to this interface
+ * with `declare module`. The core knows only the hooks.
+ */
+export interface Extensions {
+  readonly hooks: Hooks<Replica>
+}
+
 /** Everything that one replica of one chain knows. Changed only by `step`. */
-export interface Replica {
+export interface Replica extends Extensions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
-  /**
-   * Chain replication as first described, without apportioned queries: only the tail answers strong reads.
-   */
+  /** Chain replication as first described, without apportioned queries: only the tail answers strong reads. */
   readonly tailReadsOnly: boolean
+  nowMs: Millis
+  wallMs: Millis
+  readonly counters: ReplicaCounters
+
+  // The data.
+  /** The clean version of every key. */
   readonly store: CleanStore
-  readonly programRunner: ProgramRunner
+  /** The dirty versions, which are the entries above the commit point, and some committed entries. */
   readonly log: Log
-  readonly delegations: Delegations
+  /** Newest position that the write-ahead log would bring back after a power cut. */
+  walDurable: Seq
+  /** The least `durable` of all members above, as far as heard. It stays true across a new link. */
+  upstreamDurable: Seq
+
+  // Writes.
+  /** Writes that the head must answer when their entry commits. */
+  readonly waiters: ShortLivedMap<Seq, Waiter[]>
+  /** Size of the values in the waiters' results. */
+  waiterBytes: number
+
+  // Reads.
+  leaseUntil: Millis
+  /** Strong reads that wait for the next query. */
+  waitingReads: WaitingRead[]
+  /** The one query that is in flight. */
+  query: Query | null
+  queries: number
+  /** Whether the next query must be a barrier, because the tail declined or the lease here ended. */
+  barrierNext: boolean
+  /** Newest barrier of each replica that waits here for the next flush. */
+  readonly barriers: Map<ServerId, number>
+
+  // Links.
+  upstream: UpstreamLink | null
+  downstream: DownstreamLink | null
+  /** Number of handshakes that this replica has begun. */
+  attempts: number
+  /** A neighbour that has been silent for too long. */
+  suspects: ServerId | null
+
+  // Membership.
   incarnation: Incarnation
   config: ChainConfig | null
   /** The last result of `selfMember`, kept because each request needs it several times. */
@@ -246,67 +169,32 @@ export interface Replica {
     readonly incarnation: Incarnation
     readonly member: Member | null
   }
-  nowMs: Millis
-  wallMs: Millis
-  leaseUntil: Millis
   /** Whether this replica is in service, as the paper calls it. `beginServing` and `caughtUp` set it. */
   serving: boolean
   /** False from the loss of the session, or a failure of the disk, until the next incarnation. */
   alive: boolean
   storageFailed: boolean
-  /** Newest position that the write-ahead log would bring back after a power cut. */
-  walDurable: Seq
+  /** Whether its log may differ from the head's, although it is a member. It neither serves nor links then. */
+  isOvertaken: boolean
+  /** What it tells the manager about itself, and what it has told last. */
+  reportState: ReplicaReport['state']
+  lastReport: ReplicaReport | null
+
+  // Recovery.
+  incoming: IncomingSnapshot | null
+  /** Number of snapshots that this replica has begun to send. */
+  transfers: number
   /** Truncations and resets persisted in this incarnation (see the `durable` event). */
   rewrites: number
   /** `flushStore` calls not yet answered. */
   flushesPending: number
-  /** The least `durable` of all members above, as far as heard. It stays true across a new link. */
-  upstreamDurable: Seq
-  upstream: UpstreamLink | null
-  downstream: DownstreamLink | null
-  incoming: IncomingSnapshot | null
-  attempts: number
-  transfers: number
-  /** Writes that the head must answer when their entry commits. */
-  readonly waiters: ShortLivedMap<Seq, Waiter[]>
-  /** Size of the values in the waiters' results. */
-  waiterBytes: number
-  waitingReads: WaitingRead[]
-  /** Weak reads whose client has seen more than this replica has. */
-  behindReads: WaitingRead[]
-  waitingChanges: WaitingChanges[]
-  /** Every watcher that waits has been shown the commits up to here. */
-  changesShown: Seq
-  /** Entries that watchers' questions have looked at in this iteration. */
-  changesLookedAt: number
-  question: Question | null
-  questions: number
-  /** Whether the next question must be a barrier, because the tail declined or the lease here ended. */
-  barrierNext: boolean
-  /** Newest barrier of each replica that waits here for the next flush. */
-  readonly barriers: Map<ServerId, number>
-  /** When the head last heard each client session. */
-  readonly sessionHeard: Map<SessionId, Millis>
-  sessionsScannedAt: Millis
-  lastReport: ReplicaReport | null
-  reportState: ReplicaReport['state']
-  readonly parked: ParkedRequest[]
-  /** Since when it has been leaving the chain, or its place as the head; null: it is not. */
-  leavingSince: Millis | null
-  /** Whether it became the tail while it had dirty entries. Then it takes no part (see `leaving.ts`). */
-  isOvertaken: boolean
-  suspects: ServerId | null
-  readonly slots: SlotWork
-  readonly verdicts: Verdicts<WaitingRead>
-  background: Background
   /** The newest thing that it could not read, sent by `server` or, if that is null, found in its own log. */
-  unread:
-    | (Unread & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
+  unreadable:
+    | (Unreadable & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
     | null
-  readonly counters: ReplicaCounters
 }
 
-export interface ReplicaOptions {
+export interface CoreOptions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly incarnation: Incarnation
@@ -314,74 +202,17 @@ export interface ReplicaOptions {
   readonly limits?: Partial<ChainLimits>
   /** Default: false. */
   readonly tailReadsOnly?: boolean
-  /** Default: none. */
-  readonly programRunner?: ProgramRunner
 }
 
-/**
- * Makes a replica that belongs to no chain yet. `restore` must bring back what its disk holds before the
- * first step.
- */
-export function createReplica(options: ReplicaOptions): Replica {
+/** Makes the first state of a replica. `createReplica` in `extensions.ts` calls it. */
+export function newReplica(options: CoreOptions, extensions: Extensions): Replica {
   return {
     chain: options.chain,
     self: options.self,
     limits: checkLimits({ ...CHAIN_LIMITS, ...options.limits }),
     tailReadsOnly: options.tailReadsOnly ?? false,
-    store: options.store,
-    programRunner: options.programRunner ?? noPrograms,
-    log: new Log(),
-    delegations: new Delegations(),
-    incarnation: options.incarnation,
-    config: null,
-    selfCache: { config: null, incarnation: options.incarnation, member: null },
     nowMs: asMillis(0),
     wallMs: asMillis(0),
-    leaseUntil: asMillis(0),
-    serving: false,
-    alive: true,
-    storageFailed: false,
-    walDurable: NO_SEQ,
-    rewrites: 0,
-    flushesPending: 0,
-    upstreamDurable: NO_SEQ,
-    upstream: null,
-    downstream: null,
-    incoming: null,
-    attempts: 0,
-    transfers: 0,
-    waiters: new ShortLivedMap(),
-    waiterBytes: 0,
-    waitingReads: [],
-    behindReads: [],
-    waitingChanges: [],
-    changesShown: NO_SEQ,
-    changesLookedAt: 0,
-    question: null,
-    questions: 0,
-    barrierNext: false,
-    barriers: new Map(),
-    sessionHeard: new Map(),
-    // It must not begin as a small integer. Its first fraction, a minute later, would change the layout of
-    // every replica, and Node.js would compile the whole core again while clients wait.
-    sessionsScannedAt: asMillis(0.5),
-    lastReport: null,
-    reportState: 'member',
-    suspects: null,
-    parked: [],
-    leavingSince: null,
-    isOvertaken: false,
-    slots: {
-      heldRequest: null,
-      copied: null,
-      question: null,
-      sweep: null,
-      kept: null,
-      queries: 0,
-    },
-    verdicts: new Verdicts(),
-    background: newBackground(),
-    unread: null,
     counters: {
       writes: 0,
       localReads: 0,
@@ -390,6 +221,37 @@ export function createReplica(options: ReplicaOptions): Replica {
       barriers: 0,
       barrierReads: 0,
     },
+    store: options.store,
+    log: new Log(),
+    walDurable: NO_SEQ,
+    upstreamDurable: NO_SEQ,
+    waiters: new ShortLivedMap(),
+    waiterBytes: 0,
+    leaseUntil: asMillis(0),
+    waitingReads: [],
+    query: null,
+    queries: 0,
+    barrierNext: false,
+    barriers: new Map(),
+    upstream: null,
+    downstream: null,
+    attempts: 0,
+    suspects: null,
+    incarnation: options.incarnation,
+    config: null,
+    selfCache: { config: null, incarnation: options.incarnation, member: null },
+    serving: false,
+    alive: true,
+    storageFailed: false,
+    isOvertaken: false,
+    reportState: 'member',
+    lastReport: null,
+    incoming: null,
+    transfers: 0,
+    rewrites: 0,
+    flushesPending: 0,
+    unreadable: null,
+    ...extensions,
   }
 }
 
@@ -399,6 +261,7 @@ export function selfMember(replica: Replica): Member | null {
   if (config === null || !replica.alive) return null
   if (selfCache.config === config && selfCache.incarnation === incarnation) return selfCache.member
   const named = memberOf(config, replica.self)
+  // Rule: earlier-incarnation-counts
   const member = named?.incarnation === incarnation ? named : null
   replica.selfCache = { config, incarnation, member }
   return member
@@ -409,11 +272,11 @@ export const isJoiner = (replica: Replica): boolean =>
   replica.config?.joining?.server === replica.self &&
   replica.config.joining.incarnation === replica.incarnation
 
+/** Whether the configuration lists this incarnation, as a member or as the joiner. */
+export const isListed = (replica: Replica): boolean => selfMember(replica) !== null || isJoiner(replica)
+
 export const isHead = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members[0]?.server === replica.self
-
-/** Whether this replica is a head whose successor may take its place, or has done so unnoticed. */
-export const yields = (replica: Replica): boolean => replica.config?.yielding === true && isHead(replica)
 
 /** Whether this replica is the last member. Once the last member serves, it decides what has committed. */
 export const isTail = (replica: Replica): boolean =>
@@ -435,11 +298,14 @@ export function targetOf(replica: Replica): Joiner | null {
   return successorOf(replica.config, replica.self) ?? replica.config.joining
 }
 
-/** Newest entry that would survive a power cut here, and for which no client has to return a delegation. */
-export const durableOf = ({ incoming, walDurable, delegations }: Replica): Seq =>
-  incoming === null ? asSeq(Math.min(walDurable, delegations.freeUpTo)) : NO_SEQ
+/** Newest entry that would survive a power cut here, and that no extension holds back. */
+export const durableOf = (replica: Replica): Seq =>
+  replica.incoming === null
+    ? asSeq(Math.min(replica.walDurable, replica.hooks.durableBound(replica)))
+    : NO_SEQ
 
 /** Newest entry that would survive a power cut here and at every member above. */
+// Rule: own-durable-only
 export const chainDurableOf = (replica: Replica): Seq =>
   isHead(replica) ? durableOf(replica) : asSeq(Math.min(durableOf(replica), replica.upstreamDurable))
 

@@ -142,14 +142,14 @@ export type ChainMessage =
   | { readonly type: 'config-request'; readonly epoch: Epoch }
   /**
    * Head of a chain to the head of another one: "what comes next of the slots that I am to take over?" The
-   * epoch is that of the asker's chain. Its answer names the same question.
+   * epoch is that of the asker's chain. Its answer names the same request.
    */
   | {
       readonly type: 'slots-request'
       readonly epoch: Epoch
       /** The asker's chain. */
       readonly chain: ChainId
-      readonly question: number
+      readonly request: number
       /** The number of the move. */
       readonly move: number
       /** Everything up to here in the source's log was copied. Null: nothing was. */
@@ -166,9 +166,9 @@ export type ChainMessage =
   | {
       readonly type: 'slots-page'
       readonly epoch: Epoch
-      /** The epoch of the question. The asker drops the answer if its own chain has another epoch by now. */
+      /** The epoch of the request. The asker drops the answer if its own chain has another epoch by now. */
       readonly askedIn: Epoch
-      readonly question: number
+      readonly request: number
       readonly items: readonly MovedItem[]
       /** Null: the source no longer has the changes since the position that was asked for. */
       readonly upTo: Position | null

@@ -60,7 +60,7 @@ const replicaStatusSchema = v.object({
   /** The neighbour whose link has stalled. */
   suspects: optional(v.nullable(serverId)),
   /** The entry that it cannot read, and a text that names the sender and the reason. */
-  unread: optional(v.nullable(v.object({ seq: number, text }))),
+  unreadable: optional(v.nullable(v.object({ seq: number, text }))),
   /** Whether it also holds keys of slots that belong to other chains, because of a move. */
   holdsForeign: optional(flag),
   /** Number of keys that clients may answer from their caches. */

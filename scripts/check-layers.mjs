@@ -40,6 +40,13 @@ const WHY = {
   'coordinator chain': 'the two planes meet only in the server',
 }
 
+/**
+ * The core of `chain/` is its top level and these folders. Every other folder there is an extension, which
+ * the core reaches only through its hooks. One file at the top composes them.
+ */
+const CHAIN_CORE_FOLDERS = ['commands', 'recovery', 'store']
+const CHAIN_COMPOSITION = 'chain/extensions.ts'
+
 /** Folders of pure code. Whatever they import at run time must be pure, too. */
 const CORES = [
   'protocol',
@@ -177,12 +184,24 @@ function noticeLengths({ path, text, syntax: { visit, lineOf, comments } }) {
 
 function checkEdge({ path, folder }, { specifier, target, line }) {
   if (folder === 'test' || target === null) return
+  if (isChainCore(path) && layerOf(target) === 'chain' && !isChainCore(target))
+    offend(
+      path,
+      line,
+      `imports '${specifier}', but the core of chain/ reaches extensions only through hooks.ts`,
+    )
   const [from, to] = [layerOf(path), layerOf(target)]
   const allowed = MAY_IMPORT[from] ?? []
   if (to === from || allowed.includes(to)) return
   const general = `${from}/ may import only ${['itself', ...allowed.map((name) => `${name}/`)].join(', ')}`
   const why = WHY[`${from} ${to}`]
   offend(path, line, `imports '${specifier}', but ${general}${why ? `: ${why}` : ''}`)
+}
+
+function isChainCore(path) {
+  const [layer, folder, ...below] = path.split('/')
+  if (layer !== 'chain' || path === CHAIN_COMPOSITION) return false
+  return below.length === 0 || CHAIN_CORE_FOLDERS.includes(folder)
 }
 
 function layerOf(path) {

@@ -1,7 +1,7 @@
 /**
  * The changefeed shows what has committed after a position of the log. Any serving replica answers from its
  * own log, without a lease: what has committed stays committed, and a replica that hears of newer entries
- * late is only late. The asker keeps its position. So a replica remembers nothing but the one question that
+ * late is only late. The asker keeps its position. So a replica remembers nothing but the one request that
  * waits, and a slow asker costs it nothing.
  */
 import { partIn } from '../../protocol/collections.ts'
@@ -14,21 +14,46 @@ import {
   STRONG_READ,
 } from '../../protocol/commands.ts'
 import { versionOf } from '../../protocol/entry.ts'
+import type { Millis } from '../../protocol/ids.ts'
 import { NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../../protocol/ids.ts'
 import { failure } from '../commands/refusals.ts'
 import type { Outbox } from '../events.ts'
 import { refusedForSlots } from '../slots/slot-owner.ts'
 import { feedMoveAt } from '../slots/slot-records.ts'
 import { positionAt, versionedPosition } from '../slots/version-clock.ts'
-import { isLeaseValid, type Replica, selfMember, type WaitingChanges } from '../state.ts'
+import { isLeaseValid, type Replica, selfMember } from '../state.ts'
 import { shownWrites } from './shown-writes.ts'
 
-/** Entries that one question looks at in a turn if no others wait. Most of them may be of other keys. */
+/** A request for changes after a position, whose asker has seen everything up to there. */
+export interface WaitingChanges {
+  readonly request: RequestId
+  readonly command: ChangesCommand
+  after: Position
+  readonly since: Millis
+}
+
+interface Changefeed {
+  waiting: WaitingChanges[]
+  /** Every watcher that waits has been shown the commits up to here. */
+  shownUpTo: Seq
+  /** Entries that watchers' requests have looked at in this iteration. */
+  lookedAt: number
+}
+
+declare module '../state.ts' {
+  interface Extensions {
+    readonly changefeed: Changefeed
+  }
+}
+
+export const newChangefeed = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
+
+/** Entries that one request looks at in an iteration if no others wait. Most of them may be of other keys. */
 const LOOKED_AT_MAX = 8192
-/** Entries that one question may always look at. */
+/** Entries that one request may always look at. */
 const LOOKED_AT_MIN = 1024
 /**
- * After so many entries, the remaining questions wait for a later iteration. Otherwise a client that asks a
+ * After so many entries, the remaining requests wait for a later iteration. Otherwise a client that asks a
  * thousand at once would keep the server from everything else.
  */
 const LOOKED_AT_IN_ITERATION = 2048
@@ -44,9 +69,9 @@ export function onChanges(
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
   const waiting = { request, command, after: positionAt(replica, command.after), since: replica.nowMs }
-  const isLate = replica.changesLookedAt >= LOOKED_AT_IN_ITERATION
-  if (isLate) replica.changesShown = NO_SEQ
-  if (isLate || !answer(replica, waiting, out)) replica.waitingChanges.push(waiting)
+  const isLate = replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION
+  if (isLate) replica.changefeed.shownUpTo = NO_SEQ
+  if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
 }
 
 /** Tells a new watch the present position. */
@@ -68,7 +93,8 @@ const reply = (replica: Replica, request: RequestId, result: ChangesResult, out:
   out.reply(request, { ...result, next: versionedPosition(replica, result.next) })
 
 function refuse(replica: Replica, command: ChangesCommand): Failure | null {
-  const { limits, self, chain, waitingChanges } = replica
+  const { limits, self, chain } = replica
+  const waitingChanges = replica.changefeed.waiting
   const member = selfMember(replica)
   if (!replica.serving || member === null || member.leaving)
     return failure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
@@ -124,18 +150,14 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
   )
 }
 
-/**
- * An asker that does not know how feeds are joined might show a key's last change in the old chain after its
- * first one in the new chain.
- */
 /** Takes whole entries, so that a transaction is shown in one page. A page ends where slots move. */
 function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult {
-  const { log, limits, waitingChanges } = replica
+  const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
   let next = after
   let move: FeedMove | null = null
-  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (waitingChanges.length + 1)))
+  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.length + 1)))
   let lookedAt = 0
   while (next.seq < log.commit.seq && lookedAt < share) {
     if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
@@ -155,45 +177,47 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
       bytes += key.length + (value?.length ?? 0)
     }
   }
-  replica.changesLookedAt += lookedAt
+  replica.changefeed.lookedAt += lookedAt
   return { type: 'changes', changes, next, ...(move !== null && { move }) }
 }
 
 /**
- * Answers, at the end of an iteration, the questions that its commits concern, as far as there is time. The
- * next turn begins with those that are left.
+ * Answers, at the end of an iteration, the requests that its commits concern, as far as there is time. The
+ * next iteration begins with those that are left.
  */
 export function releaseChanges(replica: Replica, out: Outbox): void {
-  const { waitingChanges, log } = replica
-  if (log.commit.seq !== replica.changesShown) {
-    // In most turns nothing has committed, however many wait.
+  const { log } = replica
+  const waitingChanges = replica.changefeed.waiting
+  if (log.commit.seq !== replica.changefeed.shownUpTo) {
+    // In most iterations nothing has committed, however many wait.
     const left: WaitingChanges[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
-      if (replica.changesLookedAt >= LOOKED_AT_IN_ITERATION) break
+      if (replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
       looked++
       const isNews = waiting.after.seq < log.commit.seq
       if (isNews && out.isWanted?.(waiting.request) === false) continue
       if (!isNews || !answer(replica, waiting, out)) left.push(waiting)
     }
-    replica.changesShown = looked === waitingChanges.length ? log.commit.seq : NO_SEQ
-    replica.waitingChanges = [...waitingChanges.slice(looked), ...left]
+    replica.changefeed.shownUpTo = looked === waitingChanges.length ? log.commit.seq : NO_SEQ
+    replica.changefeed.waiting = [...waitingChanges.slice(looked), ...left]
   }
-  replica.changesLookedAt = 0
+  replica.changefeed.lookedAt = 0
 }
 
 /**
- * Answers questions that have waited long enough: nothing has happened up to a newer position. Questions of
+ * Answers requests that have waited long enough: nothing has happened up to a newer position. Requests of
  * clients that have gone are dropped.
  */
 export function giveUpChanges(replica: Replica, out: Outbox): void {
-  const { waitingChanges, nowMs, limits } = replica
+  const { nowMs, limits } = replica
+  const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
   const isLate = ({ since, command }: WaitingChanges) =>
     nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
   const isOver = (waiting: WaitingChanges) => isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
-  replica.waitingChanges = waitingChanges.filter((waiting) => !isOver(waiting))
+  replica.changefeed.waiting = waitingChanges.filter((waiting) => !isOver(waiting))
   for (const waiting of waitingChanges) if (isLate(waiting)) endWait(replica, waiting, out)
 }
 
@@ -210,8 +234,8 @@ function endWait(replica: Replica, { request, command, after }: WaitingChanges, 
 }
 
 export function abandonChanges(replica: Replica, reason: string, out: Outbox): void {
-  const waitingChanges = replica.waitingChanges
-  replica.waitingChanges = []
+  const waitingChanges = replica.changefeed.waiting
+  replica.changefeed.waiting = []
   const message = `${replica.self} ${reason}; ask another replica`
   for (const { request } of waitingChanges) out.reply(request, failure('NOT_SERVING', message))
 }

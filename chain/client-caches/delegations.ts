@@ -9,11 +9,20 @@
  */
 import type { Delegation, ReadCommand, Versioned } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
+import type { Key } from '../../protocol/ids.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import type { Holder, Outbox } from '../events.ts'
+import { advance } from '../link-upstream.ts'
 import { touchesGiven } from '../slots/slot-owner.ts'
 import { GIVEN_KEY } from '../slots/slot-records.ts'
 import type { Replica } from '../state.ts'
+import type { Delegations } from './delegation-table.ts'
+
+declare module '../state.ts' {
+  interface Extensions {
+    readonly delegations: Delegations
+  }
+}
 
 /** A delegation that ends sooner is not worth its messages. */
 const SHORTEST_MS = 50
@@ -60,4 +69,16 @@ export function recallFor(replica: Replica, { seq, writes }: Entry, out: Outbox)
 /** Asks for all delegations, because this replica stops answering reads. */
 export function recallAll({ delegations }: Replica, out: Outbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
+}
+
+/** Ends the delegations whose time is over. Entries that waited for them can commit then. */
+export function expireDelegations(replica: Replica, out: Outbox): void {
+  if (replica.delegations.count === 0) return
+  replica.delegations.expire(replica.nowMs)
+  advance(replica, out)
+}
+
+export function onReturned(replica: Replica, key: Key, holder: Holder, out: Outbox): void {
+  replica.delegations.giveBack(key, holder, replica.nowMs)
+  advance(replica, out)
 }

@@ -13,7 +13,6 @@ import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protoco
 import { unreachable } from '../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
-import type { ProgramOutcome } from '../programs/programs.ts'
 import { refuseMutations } from './refusals.ts'
 
 /** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
@@ -36,7 +35,7 @@ export interface EvaluationContext {
   /** Whether the entry will hold the result, because the client may ask for it again. */
   readonly keepsResult: boolean
   /** Runs a program on this state. */
-  call(call: Call): ProgramOutcome
+  call(call: Call): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
 }
 
 const NEVER = asMillis(0)

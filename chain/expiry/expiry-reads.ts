@@ -13,10 +13,10 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { isExpired, type Versioned } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type ServerId } from '../../protocol/ids.ts'
 import { Budget } from '../background/budget.ts'
-import type { Outbox, ReplicaEvent } from '../events.ts'
+import type { Answerable, Outbox, ReplicaEvent } from '../events.ts'
 import { endsItsWork } from '../leaving/leaving.ts'
 import { park } from '../parking/parked.ts'
-import { type Answerable, notHere, ownKeys } from '../slots/slot-owner.ts'
+import { notHere, ownKeys } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead } from '../write-path.ts'
@@ -74,7 +74,7 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
     park(replica, request, notHere(replica))
     return true
   }
-  replica.verdicts.add({
+  replica.expiry.verdicts.add({
     read: { request, command, options, since: replica.nowMs, verdictAtWallMs },
     found: expired.map(({ key, value }) => ({ key, bytes: key.length + value.length })),
   })
@@ -102,7 +102,8 @@ export function tendVerdicts(
   out: Outbox,
   repeat: (replica: Replica, read: ReadEvent, out: Outbox) => void,
 ): void {
-  const { verdicts, log } = replica
+  const { log } = replica
+  const { verdicts } = replica.expiry
   if (verdicts.count === 0) return
   const repeatDecided = () => {
     for (const { read, wallMs } of verdicts.takeDecided(log.commit.seq)) {
@@ -120,7 +121,8 @@ export function tendVerdicts(
 }
 
 function ask(replica: Replica, out: Outbox): void {
-  const { config, verdicts, limits, nowMs } = replica
+  const { config, limits, nowMs } = replica
+  const { verdicts } = replica.expiry
   const head = config?.members[0]
   const open = verdicts.query(new Budget(limits))
   if (config === null || head === undefined || open === null) return
@@ -140,8 +142,8 @@ export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQue
 }
 
 /**
- * Deletes those of the keys that have expired, as the head. Null: it may not write now, because it gives its
- * place to another. The query is repeated, here or at the next head.
+ * Deletes those of the keys that have expired, as the head. Null: it may not write now, because another replica
+ * is about to become the head. The query is repeated, here or at the next head.
  */
 function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: Outbox): ExpiryVerdict | null {
   if (!replica.serving) return null
@@ -154,6 +156,6 @@ function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: O
 }
 
 /** Lets go of reads whose clients have gone, so that they do not fill the queue while the head is dead. */
-export function forgetUnwantedReads({ verdicts }: Replica, out: Outbox): void {
+export function forgetUnwantedReads({ expiry: { verdicts } }: Replica, out: Outbox): void {
   if (verdicts.count > 0) verdicts.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

@@ -1,15 +1,39 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (ARCHITECTURE §3.2). The head finds the keys in the background (`background.ts`), in a write that meets
- * one (`write-path.ts`), or when a read asks for its verdict (`expiry-reads.ts`).
+ * (ARCHITECTURE §3.2). The head finds the keys in the background (`expireKeys`), in a write that meets
+ * one (`withExpiredKeys`), or when a read asks for its verdict (`expiry-reads.ts`).
  */
+
 import { isExpired } from '../../protocol/commands.ts'
-import type { Write } from '../../protocol/entry.ts'
-import type { Key } from '../../protocol/ids.ts'
-import type { Budget } from '../background/budget.ts'
+import type { Entry, Write } from '../../protocol/entry.ts'
+import type { Key, Millis } from '../../protocol/ids.ts'
+import { asKey, asMillis } from '../../protocol/ids.ts'
+import { Budget } from '../background/budget.ts'
+import type { Outbox, WaitingRead } from '../events.ts'
 import { ownKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { newestOf } from '../write-path.ts'
+import { isHead } from '../state.ts'
+import type { Due } from '../store/clean-store.ts'
+import { SOONEST } from '../store/memory-store.ts'
+import { appendAtHead, newestOf } from '../write-path.ts'
+import { Verdicts } from './verdict-table.ts'
+
+interface KeyExpiry {
+  readonly verdicts: Verdicts<WaitingRead>
+  /** The keys that expire before this pair were deleted, or belong to other chains. */
+  expiryFrom: Due
+}
+
+declare module '../state.ts' {
+  interface Extensions {
+    readonly expiry: KeyExpiry
+  }
+}
+
+export const newExpiry = (): KeyExpiry => ({ verdicts: new Verdicts(), expiryFrom: SOONEST })
+
+/** The index of expiries is read in pages of this many keys. */
+const DUE_PER_PAGE = 128
 
 /**
  * Returns a deletion for each of these distinct keys that has expired. It takes no further key once the
@@ -30,4 +54,55 @@ export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budg
     if (budget.isSpent) break
   }
   return writes
+}
+
+/** Makes one step of background work. @returns whether expired keys are left. */
+export function expireKeys(replica: Replica, out: Outbox): boolean {
+  const { expiry, store, wallMs } = replica
+  const budget = new Budget(replica.limits)
+  function* dueKeys() {
+    for (;;) {
+      const page = store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom)
+      for (const { key, at } of page) {
+        expiry.expiryFrom = { key: asKey(`${key}\0`), at }
+        yield key
+      }
+      if (page.length < DUE_PER_PAGE) break
+    }
+    // Also pass the index entries that newer versions hide.
+    if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at: wallMs }
+  }
+  const writes = expiredAmong(replica, dueKeys(), budget)
+  if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  return budget.isSpent
+}
+
+/**
+ * Goes back for the keys of a committed entry that expire at a time which expiry has passed. Their time to
+ * live was shorter than their commit took, or the clock was set back.
+ */
+export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void {
+  if (copied !== undefined) return // copies become this chain's own with a new epoch
+  for (const { value, expiresAtWallMs: at } of writes)
+    if (at !== 0 && value !== null && at <= expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at }
+}
+
+/**
+ * Deletes expired keys that a command has found, in the same entry, so that no replica shows them afterwards.
+ */
+export function withExpiredKeys(
+  writes: readonly Write[],
+  { expired, wallMs }: { readonly expired: readonly Key[] | null; readonly wallMs: Millis },
+): readonly Write[] {
+  if (expired === null) return writes
+  const written = new Set(writes.map((write) => write.key))
+  const tombstones = [...new Set(expired)].filter((key) => !written.has(key))
+  return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
+}
+
+/** Whether this replica may have to delete a key before even the rarest tick comes. */
+export function expiresSoon(replica: Replica): boolean {
+  const { store, wallMs, limits, expiry } = replica
+  if (!isHead(replica)) return false
+  return store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom).length > 0
 }

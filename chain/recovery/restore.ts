@@ -11,7 +11,7 @@ import {
   samePosition,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { LogRecord, Outbox, Unread } from '../events.ts'
+import type { LogRecord, Outbox, Unreadable } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { persistRewrite } from './rewrite.ts'
 
@@ -24,7 +24,7 @@ interface Replayed {
   commit: Position
   memberEpoch: Epoch
   /** The first entry that could not be read. */
-  unread: Unread | null
+  unreadable: Unreadable | null
 }
 
 /**
@@ -40,9 +40,9 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   const replayed = replay(records)
   const { store, log } = replica
   const { applied } = store.meta
-  const fits = !store.meta.receivingSnapshot && placeEntries(replica, replayed, applied, out)
-  const { unread } = replayed
-  if (!fits && unread === null) {
+  const fits = !store.meta.receivingSnapshot && appendReplayed(replica, replayed, applied, out)
+  const { unreadable } = replayed
+  if (!fits && unreadable === null) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
     store.clear()
     store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
@@ -52,34 +52,35 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   }
   if (!fits) log.reset(applied)
   let clean = Math.min(replayed.commit.seq, log.last)
-  if (unread !== null && (unread.seq > applied.seq || !fits)) {
-    replica.unread = { ...unread, server: null, times: 1, atMs: replica.nowMs }
+  if (unreadable !== null && (unreadable.seq > applied.seq || !fits)) {
+    replica.unreadable = { ...unreadable, server: null, times: 1, atMs: replica.nowMs }
     // If it were applied, the store would pass for a whole copy the next time.
-    clean = Math.min(clean, unread.seq - 1)
+    clean = Math.min(clean, unreadable.seq - 1)
   }
   while (log.commit.seq < clean) store.apply(log.commitNext())
   replica.walDurable = log.last
+  replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
 }
 
 function replay(records: Iterable<LogRecord>): Replayed {
-  const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unread: null }
+  const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
   for (const record of records) {
     switch (record.type) {
       case 'entry':
         if (record.unreadable !== undefined)
-          state.unread ??= { seq: record.entry.seq, reason: record.unreadable }
-        if (state.unread !== null) fillGap(state.entries, record.entry.seq)
+          state.unreadable ??= { seq: record.entry.seq, reason: record.unreadable }
+        if (state.unreadable !== null) fillGap(state.entries, record.entry.seq)
         state.entries.push(record.entry)
         break
       case 'truncate':
         while ((state.entries.at(-1)?.seq ?? 0) > record.to.seq) state.entries.pop()
-        if ((state.unread?.seq ?? 0) > record.to.seq) state.unread = null
+        if ((state.unreadable?.seq ?? 0) > record.to.seq) state.unreadable = null
         break
       case 'reset':
         state.base = record.to
         state.entries = []
-        state.unread = null
+        state.unreadable = null
         state.commit = record.to
         state.memberEpoch = NO_EPOCH
         break
@@ -112,7 +113,7 @@ function fillGap(entries: Entry[], before: Seq): void {
  * Appends the entries after those that the store has applied. @returns false if there is a gap between the
  * two, or they disagree.
  */
-function placeEntries(
+function appendReplayed(
   replica: Replica,
   { base, entries }: Replayed,
   applied: Position,

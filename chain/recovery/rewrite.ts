@@ -13,5 +13,6 @@ export function persistRewrite(
 ): void {
   replica.rewrites++
   replica.walDurable = record.type === 'reset' ? NO_SEQ : asSeq(Math.min(replica.walDurable, record.to.seq))
+  replica.hooks.onLogReplaced(replica)
   out.persist(record)
 }

@@ -5,9 +5,10 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
 import type { Outbox } from '../events.ts'
-import type { IncomingSnapshot, Replica } from '../state.ts'
+import type { Replica } from '../state.ts'
 import { persistRewrite } from './rewrite.ts'
 import { withPart } from './snapshot-outgoing.ts'
+import type { IncomingSnapshot } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
@@ -23,7 +24,7 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
   replica.store.setMeta({ receivingSnapshot: true, memberEpoch: NO_EPOCH, applied: from })
   replica.log.reset(from)
   replica.upstreamDurable = NO_SEQ
-  replica.unread = null
+  replica.unreadable = null
   replica.incoming = {
     transfer,
     from: upstream.server,
@@ -65,7 +66,6 @@ export function advanceIncoming(replica: Replica, out: Outbox): void {
 /** Completes the snapshot: it would survive a power cut now, so the replica is whole. */
 export function onStoreFlushed(replica: Replica, out: Outbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
-  if (replica.flushesPending === 0 && replica.slots.kept !== null) replica.slots.kept.isOnDisk = true
   if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
   out.note(`holds a whole snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
   replica.incoming = null

@@ -13,8 +13,9 @@ import {
 import { chainMessageBytes, originBytes } from '../../protocol/message-bytes.ts'
 import type { Outbox } from '../events.ts'
 import type { ChainLimits } from '../limits.ts'
-import type { DownstreamLink, OutgoingSnapshot, Replica, SentPage, SnapshotCursor } from '../state.ts'
+import type { DownstreamLink, Replica } from '../state.ts'
 import type { CleanStore, SessionRecord, StoredItem } from '../store/clean-store.ts'
+import type { OutgoingSnapshot, SentPage, SnapshotCursor } from './snapshot-state.ts'
 
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
@@ -44,7 +45,7 @@ export function rewindOutgoing(snapshot: OutgoingSnapshot): void {
   snapshot.nextPage = 0
 }
 
-/** Sends the next pages. Called when a turn ends, behind that turn's entries. */
+/** Sends the next pages. Called when an iteration ends, behind that iteration's entries. */
 export function pumpSnapshot(replica: Replica, out: Outbox): void {
   const { downstream, config, limits } = replica
   const snapshot = downstream?.snapshot ?? null

@@ -2,13 +2,11 @@ import { AREA_END, isReserved, partIn } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { DirtyVersion, Log } from '../log.ts'
+import { versionedOf } from '../log.ts'
 import { scanBounded } from '../recovery/snapshot-outgoing.ts'
 import { ownKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
-
-export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null =>
-  write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
 type PageOptions = Parameters<typeof scanBounded>[1]
 type Page = ReturnType<typeof scanBounded>

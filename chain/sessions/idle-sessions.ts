@@ -1,6 +1,9 @@
+import type { Millis } from '../../protocol/ids.ts'
 import { asSessionId, type SessionId } from '../../protocol/ids.ts'
 import { Budget } from '../background/budget.ts'
+import type { Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
+import { appendAtHead } from '../write-path.ts'
 import { sessionIdleMsOf } from './quotas.ts'
 
 /** The store copies a reference to each result of a session. */
@@ -14,7 +17,12 @@ const RESULT_BYTES = 8
  * @returns the sessions to end, and where to go on; null: the search is over.
  */
 export function idleSessions(
-  { store, limits, nowMs, sessionHeard }: Pick<Replica, 'store' | 'limits' | 'nowMs' | 'sessionHeard'>,
+  {
+    store,
+    limits,
+    nowMs,
+    sessionHeard,
+  }: Pick<Replica, 'store' | 'limits' | 'nowMs'> & { readonly sessionHeard: Map<SessionId, Millis> },
   after: SessionId | null,
 ): { readonly idle: SessionId[]; readonly next: SessionId | null } {
   const budget = new Budget(limits)
@@ -33,4 +41,20 @@ export function idleSessions(
     }
   }
   return { idle, next }
+}
+
+/** Ends client sessions by an entry, as it is done for keys. */
+export function endIdleSessions(replica: Replica, out: Outbox): boolean {
+  const { clientSessions, store, limits, nowMs } = replica
+  if (clientSessions.searchAfter === null) {
+    if (nowMs - clientSessions.searchedAt < limits.sessionIdleMs / 60) return false
+    clientSessions.searchedAt = nowMs
+  }
+  const { idle, next } = idleSessions(
+    { store, limits, nowMs, sessionHeard: clientSessions.heard },
+    clientSessions.searchAfter,
+  )
+  clientSessions.searchAfter = next
+  if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { expired: idle } }, out)
+  return next !== null
 }

@@ -3,18 +3,21 @@
  * writes of its session that must precede it, and gets an entry only behind theirs. So it does not matter why
  * one of those is missing: it may have been refused, parked or lost, or have gone to another head.
  */
+
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
 import type { RequestNumber } from '../../protocol/ids.ts'
 import { failure } from '../commands/refusals.ts'
 import type { Replica } from '../state.ts'
+import { dirtySessionsOf } from './session-state.ts'
 
 /** Refuses a write unless the log of this head has all the writes that it follows, committed or not. */
-export function refuseOutOfOrder({ log, store }: Replica, identity: RequestIdentity | null): Failure | null {
+export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
   if (identity?.after === undefined) return null
+  const { log, store } = replica
   const { session } = identity
   return refuseUnlessLogged(identity, (earlier) => {
-    const dirty = log.dirtyRequest(session, earlier)
+    const dirty = dirtySessionsOf(replica).seqOf(session, earlier)
     const result =
       dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
     return result ?? null

@@ -3,13 +3,14 @@
  * between the entry by which a chain gives slots up and the configuration that says who has them then, nobody
  * writes them. Writes wait for that configuration here. Reads go on (`slot-reads.ts`).
  */
+
 import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
 import { rangesHave, rangesWithout, slotOf } from '../../protocol/slots.ts'
 import { failure } from '../commands/refusals.ts'
-import type { ClientRead, ClientRequest, Outbox } from '../events.ts'
+import type { Answerable, ClientRequest, Outbox } from '../events.ts'
 import { park, parkEarly, parkUnconfirmed } from '../parking/parked.ts'
 import type { Replica } from '../state.ts'
 import { GIVEN_KEY, type GivenUp, recordOf, STATE_KEY, slotOfStored, slotStateOf } from './slot-records.ts'
@@ -94,13 +95,6 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
   if (areToCome(replica, keys)) parkEarly(replica, asked, notHere(replica))
   else out.reply(request, notHere(replica))
   return true
-}
-
-export type Answerable = ClientRead & {
-  /** The tail has named a commit point after the read began, so it does not matter which keys are dirty. */
-  readonly isAsked?: boolean
-  /** The chain that takes over the read's slots has not written them yet (`slot-reads.ts`). */
-  readonly isConfirmed?: boolean
 }
 
 /**

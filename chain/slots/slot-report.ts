@@ -46,3 +46,8 @@ export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   const { isOnDisk, ...took } = kept
   return isOnDisk ? took : undefined
 }
+
+/** Notes that the store has been flushed with this replica's part of a move. */
+export function onSlotsFlushed({ slots, flushesPending }: Replica): void {
+  if (flushesPending === 0 && slots.kept !== null) slots.kept.isOnDisk = true
+}

@@ -17,7 +17,7 @@ import { committedVersion } from './version-clock.ts'
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** Keys of the store that one question looks at. Most of them may be of other slots. */
+/** Keys of the store that one request looks at. Most of them may be of other slots. */
 const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
@@ -32,7 +32,7 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   }
   if (move === undefined) return
   if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
-  // If the first question is repeated, the asker may still take the first answer.
+  // If the first request is repeated, the asker may still take the first answer.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
@@ -61,11 +61,11 @@ const isNotBefore = (position: Position, entry: Position): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
 /** The asker has everything, and asks only whether that is still so. */
-const lastPage = (replica: Replica, { epoch, question, after }: SlotsRequest, upTo: Position): SlotsPage => ({
+const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upTo: Position): SlotsPage => ({
   type: 'slots-page',
   epoch: replica.config?.epoch ?? upTo.epoch,
   askedIn: epoch,
-  question,
+  request,
   items: [],
   upTo,
   after,
@@ -74,7 +74,7 @@ const lastPage = (replica: Replica, { epoch, question, after }: SlotsRequest, up
   version: versionGiven(replica),
 })
 
-/** Answers the question that waited for a configuration, or until the slots were given up for good. */
+/** Answers the request that waited for a configuration, or until the slots were given up for good. */
 export function answerHeldRequest(replica: Replica, out: Outbox): void {
   const { heldRequest } = replica.slots
   if (heldRequest === null || replica.log.isDirty(GIVEN_KEY)) return
@@ -100,7 +100,7 @@ function giveUp(replica: Replica, out: Outbox): void {
  */
 function pageFor(
   replica: Replica,
-  { epoch, upTo, after, hasAll, question }: SlotsRequest,
+  { epoch, upTo, after, hasAll, request }: SlotsRequest,
   slots: readonly SlotRange[],
 ): SlotsPage {
   const { log, config } = replica
@@ -113,7 +113,7 @@ function pageFor(
     type: 'slots-page',
     epoch: config?.epoch ?? log.commit.epoch,
     askedIn: epoch,
-    question,
+    request,
     isLast: false,
     version: committedVersion(replica),
   } as const

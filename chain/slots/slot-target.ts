@@ -34,30 +34,30 @@ const SWEPT_AT_ONCE = 512
 
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
 
-/** Asks for the next page, if this is the head of a chain that takes over slots. Called when a turn ends. */
+/** Asks for the next page, if this is the head of a chain that takes over slots. Called when an iteration ends. */
 export function askForSlots(replica: Replica, out: Outbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
-  const waits = slots.question !== null && nowMs - slots.question.askedAt < limits.retryMs
-  if ((slots.question?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
+  const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
+  if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
   // One page of keys goes down the chain at a time, so the copy slows down when clients keep the servers
   // busy. Pages of mere changes do not wait: the source may commit them faster than that.
-  if (slots.question?.broughtKeys === true && log.isDirty(STATE_KEY)) return
+  if (slots.pageRequest?.broughtKeys === true && log.isDirty(STATE_KEY)) return
   const { swept, copy } = newestState(replica)
   if (swept !== lastMoveOf(config)) return
   // Once all is here, ask only now and then whether the source has gone on to another epoch.
   if (copy?.wholeIn != null && waits) return
-  // A repeated question keeps its number. Otherwise no answer would count on a link that is slower than this.
-  const { id: last = 0, isOpen = false } = slots.question ?? {}
+  // A repeated request keeps its number. Otherwise no answer would count on a link that is slower than this.
+  const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
   const id = isOpen ? last : last + 1
-  slots.question = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
+  slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
   const { upTo = null, after = null, hasAll = false } = copy ?? {}
   out.tellChain?.(move.from, 'head', {
     type: 'slots-request',
     epoch: config.epoch,
     chain: replica.chain,
-    question: id,
+    request: id,
     move: move.number,
     upTo,
     after,
@@ -66,19 +66,20 @@ export function askForSlots(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Takes the answer to the open question. Questions are counted anew in each epoch, so the epoch must fit:
- * 1. n2 appends the first page, asks question 2 for the keys after it, and loses the page in a crash.
+ * Takes the answer to the open request. Requests are counted anew in each epoch, so the epoch must fit:
+ * 1. n2 appends the first page, asks request 2 for the keys after it, and loses the page in a crash.
  * 2. n2 comes back as the head in a later epoch, and begins again with the first page.
- * 3. The old answer arrives. If it passed for that of a new question, the keys before it would be missing.
+ * 3. The old answer arrives. If it passed for that of a new request, the keys before it would be missing.
  */
 export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
   const { slots, config } = replica
   const move = config?.moving
   if (page.askedIn !== config?.epoch) return
-  if (slots.question?.id !== page.question || !slots.question.isOpen || move?.to !== replica.chain) return
+  if (slots.pageRequest?.id !== page.request || !slots.pageRequest.isOpen || move?.to !== replica.chain)
+    return
   const state = newestState(replica)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
-  slots.question = { ...slots.question, isOpen: false, broughtKeys }
+  slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
   if (!isHead(replica) || !replica.serving) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
@@ -191,7 +192,7 @@ function search(
 
 /**
  * Makes the next step without waiting for a tick, if the last one has committed and no client has written
- * since. Larger steps would hold up the server's other chains. Called when a turn ends.
+ * since. Larger steps would hold up the server's other chains. Called when an iteration ends.
  */
 export function sweepWhileIdle(replica: Replica, out: Outbox): void {
   const { slots, log } = replica

@@ -10,10 +10,16 @@ import type { Replica } from '../state.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 
 /** The shift at the commit point. */
-function cleanShift({ log, store }: Replica): number {
-  if (log.cleanShift !== null) return log.cleanShift
-  log.cleanShift = slotStateOf(store.hasParts ? store.get(STATE_KEY) : null).shift
-  return log.cleanShift
+function cleanShift({ slots, store }: Replica): number {
+  if (slots.cleanShift !== null) return slots.cleanShift
+  slots.cleanShift = slotStateOf(store.hasParts ? store.get(STATE_KEY) : null).shift
+  return slots.cleanShift
+}
+
+/** Takes the shift from the entry at the commit point, if the log holds it. Otherwise the store knows it. */
+export function resetCleanShift({ slots, log }: Replica): void {
+  const entry = log.entryAt(log.commit.seq)
+  slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
 
 /** The shift of the newest entry, dirty or not, and so of the next one. */

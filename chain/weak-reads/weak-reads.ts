@@ -6,13 +6,29 @@
 import { type Consistency, isExpired, type ReadOptions, type Versioned } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { Outbox } from '../events.ts'
+import type { ClientRead, Outbox, WaitingRead } from '../events.ts'
+import { yields } from '../leaving/leaving.ts'
 import type { DirtyVersion } from '../log.ts'
-import { failReads, strongRead, tooLarge, valuesOf } from '../read-path.ts'
-import { newestPage, SKIPPED_MAX, versionedOf } from '../scans/newest-page.ts'
+import { versionedOf } from '../log.ts'
+import { failReads, strongRead, tooLarge, valuesOf, waitingReadOf } from '../read-path.ts'
+import { newestPage, SKIPPED_MAX } from '../scans/newest-page.ts'
 import { refusedForSlots, touchesGiven } from '../slots/slot-owner.ts'
 import { committedVersion, lastVersion } from '../slots/version-clock.ts'
-import { isHead, isLeaseValid, type Replica, selfMember, type WaitingRead, yields } from '../state.ts'
+import { isHead, isLeaseValid, type Replica, selfMember } from '../state.ts'
+
+declare module '../state.ts' {
+  interface Extensions {
+    /** Weak reads whose client has seen more than this replica has. */
+    behindReads: WaitingRead[]
+  }
+}
+
+/** Answers a weak read, or lets it wait until this replica has what its client has seen. */
+export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): void {
+  const waiting = waitingReadOf(replica, read)
+  if (holdsToken(replica, read.options.atLeast)) weakRead(replica, waiting, out)
+  else replica.behindReads.push(waiting)
+}
 
 /**
  * Whether this replica has everything that a client with this session token has seen. A token is a seq, and a

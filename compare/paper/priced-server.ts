@@ -143,7 +143,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
 
   #weightOf({ type }: ChainMessage): number {
     if (this.#server.world.costs.queries === 'shared') return 1
-    if (type === 'version-query') return Math.max(1, this.replica?.question?.reads.length ?? 1)
+    if (type === 'version-query') return Math.max(1, this.replica?.query?.reads.length ?? 1)
     return type === 'version-reply' ? (this.#packet?.weight ?? 1) : 1
   }
 

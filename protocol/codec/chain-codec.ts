@@ -191,11 +191,11 @@ function writeSlotsMessage(
   switch (message.type) {
     case 'slots-request':
       to.name(message.chain)
-      writeCounts(to, message.question, message.move)
+      writeCounts(to, message.request, message.move)
       writeMovedUpTo(to, message)
       break
     case 'slots-page':
-      writeCounts(to, message.askedIn, message.question)
+      writeCounts(to, message.askedIn, message.request)
       writeMovedUpTo(to, message)
       to.flag(message.isLast)
       to.count(message.version)
@@ -303,14 +303,14 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
 function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage {
   switch (kind) {
     case KIND['slots-request']: {
-      const [chain, question, move] = [asChainId(reader.name()), reader.count(), reader.count()]
-      return { type: 'slots-request', epoch, chain, question, move, ...readMovedUpTo(reader) }
+      const [chain, request, move] = [asChainId(reader.name()), reader.count(), reader.count()]
+      return { type: 'slots-request', epoch, chain, request, move, ...readMovedUpTo(reader) }
     }
     case KIND['slots-page']: {
-      const [askedIn, question, upTo] = [asEpoch(reader.count()), reader.count(), readMovedUpTo(reader)]
+      const [askedIn, request, upTo] = [asEpoch(reader.count()), reader.count(), readMovedUpTo(reader)]
       const [isLast, version] = [reader.flag(), readSeq(reader)]
       const items = reader.list(readMovedItem)
-      return { type: 'slots-page', epoch, askedIn, question, ...upTo, isLast, version, items }
+      return { type: 'slots-page', epoch, askedIn, request, ...upTo, isLast, version, items }
     }
     case KIND['slots-query']:
       return { type: 'slots-query', epoch, move: reader.count(), query: reader.count() }

@@ -117,7 +117,7 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
  */
 export function decodeReadable(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
-  readonly unread: (Position & { readonly reason: string }) | null
+  readonly unreadable: (Position & { readonly reason: string }) | null
 } {
   const reader = new FieldReader(bytes)
   const entries: Entry[] = []
@@ -126,9 +126,9 @@ export function decodeReadable(bytes: Uint8Array): {
     while (!reader.done) entries.push(readEntry(reader))
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    return { entries, unread: { epoch: begunEpoch, seq: begunSeq, reason: error.message } }
+    return { entries, unreadable: { epoch: begunEpoch, seq: begunSeq, reason: error.message } }
   }
-  return { entries, unread: null }
+  return { entries, unreadable: null }
 }
 
 export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())

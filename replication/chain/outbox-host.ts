@@ -73,5 +73,5 @@ export function heldBy(replica: Replica): ReplicaHost['held'] {
   // A chain that was served but never written to must also come back after a power cut.
   const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
   const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
-  return isDamaged(replica) ? { ...held, unreadable: replica.unread?.seq ?? NO_SEQ } : held
+  return isDamaged(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held
 }

@@ -1,6 +1,6 @@
-import { replicaStatus } from '../../chain/configuration.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
+import { replicaStatus } from '../../chain/status/replica-status.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostOptions } from '../../server/hosting/replica-host.ts'

@@ -4,10 +4,16 @@
  */
 
 import { failure } from '../../chain/commands/refusals.ts'
-import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean, answerHere, answerLater, failReads, isStillCleared } from '../../chain/read-path.ts'
-import { refuseRead } from '../../chain/read-request.ts'
-import { isLeaseValid, type WaitingRead } from '../../chain/state.ts'
+import type { ClearedRead, Outbox, ReplicaEvent, WaitingRead } from '../../chain/events.ts'
+import {
+  answerClean,
+  answerHere,
+  answerLater,
+  failReads,
+  isStillCleared,
+  refuseRead,
+} from '../../chain/read-path.ts'
+import { isLeaseValid } from '../../chain/state.ts'
 import { holdsToken, weakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
 import { isPrimary, type PrimaryBackup } from './state.ts'

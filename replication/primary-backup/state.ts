@@ -6,7 +6,10 @@
  * over one log.
  */
 
-import { createReplica, type Replica, type ReplicaOptions, type WaitingRead } from '../../chain/state.ts'
+import type { WaitingRead } from '../../chain/events.ts'
+import type { ReplicaOptions } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions.ts'
+import type { Replica } from '../../chain/state.ts'
 import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 

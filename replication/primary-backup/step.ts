@@ -1,13 +1,22 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
 import { allowBackgroundWork, workInBackground } from '../../chain/background/background.ts'
+import { learnDurable } from '../../chain/commit.ts'
 import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { forgetUnwantedReads, onExpiryQuery, tendVerdicts } from '../../chain/expiry/expiry-reads.ts'
-import { repairUpstream, tendParked } from '../../chain/housekeeping.ts'
-import { advance, onAppend, onLinkAccept, onSnapshotPage } from '../../chain/link-upstream.ts'
+import { tendParked } from '../../chain/leaving/leaving.ts'
+import {
+  advance,
+  onAppend,
+  onLinkAccept,
+  onPeerDown,
+  onSnapshotPage,
+  repairUpstream,
+} from '../../chain/link-upstream.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
-import { learnDurable, onPeerDown, passesFence, sendReport } from '../../chain/step.ts'
+import { sendReport } from '../../chain/status/report.ts'
+import { passesFence } from '../../chain/step.ts'
 import { giveUpBehindReads, releaseBehindReads } from '../../chain/weak-reads/weak-reads.ts'
 import { onWrite } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -142,7 +151,7 @@ function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, o
     case 'expiry-query':
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
-      return replica.verdicts.decide(message)
+      return replica.expiry.verdicts.decide(message)
     case 'slots-request':
     case 'slots-page':
     case 'slots-query':

@@ -53,7 +53,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       }
       const hosted = this.#open(chain)
       hosted.restore(byChain.get(chain) ?? [])
-      noteUnread(hosted, ports.logger)
+      noteUnreadable(hosted, ports.logger)
     }
   }
 
@@ -272,10 +272,10 @@ export const noReplicaOf = (chain: ChainId): Failure => ({
 /**
  * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
  */
-export function noteUnread({ chain, status: { unread } }: ReplicaHost, logger: Logger): void {
-  if (!unread) return
+export function noteUnreadable({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
+  if (!unreadable) return
   logger.error(
-    { event: 'unreadable', chain, seq: unread.seq },
-    `${chain}: ${unread.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
+    { event: 'unreadable', chain, seq: unreadable.seq },
+    `${chain}: ${unreadable.text}. See "An entry that cannot be read" in docs/OPERATIONS.md`,
   )
 }

@@ -152,10 +152,10 @@ export type HostEvent =
   /** The coordinator session has expired, and this incarnation with it. */
   | { readonly type: 'session-lost' }
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
-  /** The link to a server broke. `unread` is set if it broke because that server sent something unreadable. */
+  /** The link to a server broke. `unreadable` is set if that server sent something that cannot be read. */
   | {
       readonly type: 'peer-down'
       readonly server: ServerId
-      readonly unread?: { readonly seq: Seq; readonly reason: string }
+      readonly unreadable?: { readonly seq: Seq; readonly reason: string }
     }
   | { readonly type: 'storage-failed'; readonly reason: string }

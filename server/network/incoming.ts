@@ -12,7 +12,7 @@ import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../protocol/ids.ts'
 import { HeldBytes } from '../../transport/held-bytes.ts'
 import type { ServerContext } from '../context.ts'
-import { noteUnread } from '../hosting/hosted-replicas.ts'
+import { noteUnreadable } from '../hosting/hosted-replicas.ts'
 import type { WorkQueue } from '../scheduler.ts'
 import { ClientInput, type Payload } from './client-input.ts'
 
@@ -132,8 +132,8 @@ export class Incoming {
     const { replicas, view, ports } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
-    replicas.stepChain(chain, { type: 'peer-down', server, unread: { seq, reason: message } })
-    noteUnread(hosted, ports.logger)
+    replicas.stepChain(chain, { type: 'peer-down', server, unreadable: { seq, reason: message } })
+    noteUnreadable(hosted, ports.logger)
   }
 }
 

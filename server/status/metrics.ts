@@ -173,7 +173,7 @@ const REPLICAS: readonly Family<ServerView>[] = [
   gaugeOfEach(
     'catenary_unreadable_entry',
     'The entry of a neighbour or of its own log that it cannot read; 0 for another message; absent if there is none',
-    (of) => of.unread?.seq,
+    (of) => of.unreadable?.seq,
   ),
   gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => Boolean(of.suspects)),
   gaugeOfLinks(

@@ -15,8 +15,8 @@ export function unreadyReason(status: DataServerStatus): string | null {
     return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
   if (!status.admitted) return 'this server is not registered at the coordinators yet'
   const wanted = (chain: ChainId) => (status.cluster === null ? 0 : membersWanted(status.cluster, chain))
-  for (const { chain, members, serving, leaving, role, epoch, holdsData, unread } of status.replicas) {
-    if (unread) return `${chain}: ${unread.text}`
+  for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
+    if (unreadable) return `${chain}: ${unreadable.text}`
     if (role === 'joining') return `${chain}: joining, it is being copied`
     if (members.some((member) => member.server === status.server)) {
       if (leaving) return `${chain}: leaving`

@@ -85,11 +85,11 @@ export function* storedRecords({ type, payload: bytes, position }: WalRecord): G
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
   const payload = bytes.subarray(nameEnd)
   if (type === RECORD_TYPE.entry) {
-    const { entries, unread } = decodeReadable(payload)
+    const { entries, unreadable } = decodeReadable(payload)
     for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
-    if (unread === null) return
-    const { epoch, reason } = unread
-    const seq = unread.seq === NO_SEQ ? asSeq((entries.at(-1)?.seq ?? 0) + 1) : unread.seq
+    if (unreadable === null) return
+    const { epoch, reason } = unreadable
+    const seq = unreadable.seq === NO_SEQ ? asSeq((entries.at(-1)?.seq ?? 0) + 1) : unreadable.seq
     yield {
       chain,
       record: { type: 'entry', entry: emptyEntry(epoch, seq), unreadable: reason },

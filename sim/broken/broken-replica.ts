@@ -1,7 +1,6 @@
 /** A replica that leaves one rule out: the real core, with a hand between it and what it hears. */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean } from '../../chain/read-path.ts'
-import { refuseRead } from '../../chain/read-request.ts'
+import { answerClean, refuseRead } from '../../chain/read-path.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import { isLeaseValid, type Replica, selfMember } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'

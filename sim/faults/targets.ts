@@ -21,7 +21,7 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
-      return replicaThat(cluster.view, target.chain, ({ question }) => question?.kind === 'version')
+      return replicaThat(cluster.view, target.chain, ({ query }) => query?.kind === 'version')
     case 'yielder':
       if (cluster.config(target.chain)?.yielding) return null
       return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')

@@ -1,5 +1,5 @@
 import type { LogRecord } from '../../chain/events.ts'
-import { durableOf, isTail, type Question, type Replica, selfMember } from '../../chain/state.ts'
+import { durableOf, isTail, type Query, type Replica, selfMember } from '../../chain/state.ts'
 import { type ChainConfig, type Member, memberOf } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -340,10 +340,10 @@ export class ChainObserver {
    * by itself.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
-    const { counters, question, self, incarnation } = replica
-    const asked = seen.question
+    const { counters, query, self, incarnation } = replica
+    const asked = seen.query
     const answered =
-      asked !== null && asked !== question && asked.kind === 'version' && tookAnswer(replica, asked)
+      asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
     if (counters.localReads === seen.localReads && !answered) return
     if (!this.#leasesHold || chain.newest === null) return
     must(
@@ -427,11 +427,11 @@ const wasTail = ({ config, incarnation }: Seen, self: string): boolean => {
 const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.base.seq || log.has(entry)
 
 /**
- * Whether the reads of a question were answered: they no longer wait, and were not refused by a replica that
+ * Whether the reads of a query were answered: they no longer wait, and were not refused by a replica that
  * stopped serving.
  */
-function tookAnswer(replica: Replica, question: Question): boolean {
-  const [read] = question.reads
+function tookAnswer(replica: Replica, query: Query): boolean {
+  const [read] = query.reads
   if (read === undefined || !replica.serving || selfMember(replica)?.leaving !== false) return false
-  return !replica.waitingReads.includes(read) && replica.question?.reads.includes(read) !== true
+  return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
 }

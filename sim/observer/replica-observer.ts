@@ -127,7 +127,7 @@ export class ReplicaObserver {
       seen.servesAs = replica.incarnation
       this.#checkHeir(replica)
     }
-    checkQuestion(replica)
+    checkQuery(replica)
     if (replica.downstream !== seen.downstream) {
       seen.downstream = replica.downstream
       seen.heldAtLink = Math.min(seen.last, replica.log.last)
@@ -305,10 +305,10 @@ const SHARE_THE_NEXT = {
 }
 
 /** The answer to a version query that was sent before a read arrived may be older than the read. */
-function checkQuestion({ question, chain, self }: Replica): void {
-  const read = question?.reads.at(-1)
-  if (question === null || read === undefined || read.since <= question.askedAt) return
-  const [arrivedMs, sentMs] = [read.since, question.askedAt].map((ms) => ms.toFixed(3))
+function checkQuery({ query, chain, self }: Replica): void {
+  const read = query?.reads.at(-1)
+  if (query === null || read === undefined || read.since <= query.askedAt) return
+  const [arrivedMs, sentMs] = [read.since, query.askedAt].map((ms) => ms.toFixed(3))
   throw new RuleViolation(
     SHARE_THE_NEXT,
     `${chain}: a read that arrived at ${arrivedMs} ms joined a version query sent at ${sentMs} ms, by the clock of ${self}`,
@@ -333,7 +333,7 @@ const stateOf = (replica: Replica): readonly unknown[] => [
   replica.downstream?.commit,
   replica.downstream?.heardAt,
   replica.incoming,
-  replica.question,
+  replica.query,
   replica.barriers.size,
   replica.waitingReads.length,
   isJoiner(replica),

@@ -1,4 +1,4 @@
-import type { Question, Replica } from '../../chain/state.ts'
+import type { Query, Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq } from '../../protocol/ids.ts'
@@ -11,7 +11,7 @@ export interface Seen {
   serving: boolean
   commit: number
   localReads: number
-  question: Question | null
+  query: Query | null
   /**
    * Uncommitted entries that the replica received, by seq. Its log may have trimmed them by the time when
    * they are committed.
@@ -34,7 +34,7 @@ export const newSeen = (replica: Replica): Seen => ({
   serving: false,
   commit: 0,
   localReads: replica.counters.localReads,
-  question: null,
+  query: null,
   got: dirtyOf(replica),
   last: -1,
   sent: 0,
@@ -47,7 +47,7 @@ export const isUnchanged = (seen: Seen, replica: Replica): boolean =>
   seen.last === replica.log.last &&
   seen.commit === replica.log.commit.seq &&
   seen.localReads === replica.counters.localReads &&
-  seen.question === replica.question &&
+  seen.query === replica.query &&
   seen.config === replica.config &&
   seen.serving === replica.serving &&
   seen.incarnation === replica.incarnation &&
@@ -61,7 +61,7 @@ export function remember(seen: Seen, replica: Replica): void {
   seen.serving = replica.serving
   seen.commit = replica.log.commit.seq
   seen.localReads = replica.counters.localReads
-  seen.question = replica.question
+  seen.query = replica.query
   for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
   seen.last = replica.log.last
   seen.sent = replica.downstream?.sent ?? 0

@@ -4,8 +4,10 @@
  * figures each say in a subclass where messages and answers go.
  */
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaOptions } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
-import { createReplica, type Replica, type ReplicaOptions } from '../../chain/state.ts'
+import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

@@ -8,7 +8,8 @@
  */
 
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { createReplica, type Replica } from '../../chain/state.ts'
+import { createReplica } from '../../chain/extensions.ts'
+import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'

@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { Outbox } from '../../chain/events.ts'
-import { createReplica } from '../../chain/state.ts'
+import { createReplica } from '../../chain/extensions.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -132,11 +132,11 @@ describe('what has been committed behind a position', () => {
     one.put('a', 'x')
     one.commit()
     expect(one.shown(waiting)).toBeNull()
-    expect(one.replica.waitingChanges[0]?.after.seq).toBe(1)
+    expect(one.replica.changefeed.waiting[0]?.after.seq).toBe(1)
     one.put('z', '!')
     one.commit()
     expect(one.shown(waiting)).toBe('2z! next 2')
-    expect(one.replica.waitingChanges).toEqual([])
+    expect(one.replica.changefeed.waiting).toEqual([])
   })
 
   test('is shown page by page', () => {
@@ -175,14 +175,14 @@ test('who waits too long is told how far the feed has come; who has gone is forg
   one.unwanted.add(gone)
   one.put('a', 'x')
   one.commit()
-  expect(one.replica.waitingChanges.length).toBe(1)
+  expect(one.replica.changefeed.waiting.length).toBe(1)
   one.clock(499)
   one.tick()
   expect(one.shown(waiting)).toBeNull()
   one.clock(500)
   one.tick()
   expect(one.shown(waiting)).toBe('next 1')
-  expect([one.replies.has(gone), one.replica.waitingChanges.length]).toEqual([false, 0])
+  expect([one.replies.has(gone), one.replica.changefeed.waiting.length]).toEqual([false, 0])
 })
 
 test('a position that is no longer kept, too many who wait, and a replica that leaves', () => {

@@ -74,7 +74,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   return { world, server: server(self) }
 }
 
-const MOVED = { question: 1, upTo: null, after: null, hasAll: false } as const
+const MOVED = { request: 1, upTo: null, after: null, hasAll: false } as const
 
 function eventOf(
   type: EventType,
@@ -503,11 +503,11 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
 
 function stateOf({ replica }: ChainServer): unknown {
   if (replica === null) return null
-  const { log, upstreamDurable, walDurable, serving, question, barriers, reportState } = replica
+  const { log, upstreamDurable, walDurable, serving, query, barriers, reportState } = replica
   const upstream = { ...replica.upstream }
   return structuredClone({
     log: [log.base, log.commit, log.last],
     links: [upstream, replica.downstream?.sent, replica.downstream?.received],
-    rest: { upstreamDurable, walDurable, serving, question, barriers, reportState },
+    rest: { upstreamDurable, walDurable, serving, query, barriers, reportState },
   })
 }

@@ -1,9 +1,9 @@
-/** The questions and pages by which one head copies slots from another one (ARCHITECTURE §3.4). */
+/** The requests and pages by which one head copies slots from another one (ARCHITECTURE §3.4). */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
-import { createReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -121,7 +121,7 @@ test('what a head keeps for a chain that has stopped asking has a bound, and end
   expect(source.replica.log.retainedBytes).toBe(0)
 })
 
-test('the copying ends although every answer comes after its question was repeated', () => {
+test('the copying ends although every answer comes after its request was repeated', () => {
   const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
   source.increment(1)
   for (let second = 1; second < 6; second++) {

@@ -1,9 +1,9 @@
 /** Keys that a program uses without declaring them are checked like declared ones, after its run. */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { createReplica } from '../../chain/extensions.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
-import { createReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ReplicaOptions } from '../../chain/state.ts'
+import type { ReplicaOptions } from '../../chain/extensions.ts'
 import { createPrimaryBackup } from '../../replication/primary-backup/state.ts'
 import { step } from '../../replication/primary-backup/step.ts'
 import type { Core } from '../../sim/server/bare-replica.ts'

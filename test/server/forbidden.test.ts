@@ -86,7 +86,9 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()
   const next = changes.next()
   next.catch(() => {})
-  await expect.poll(() => replicaIn(solo.server, asChainId('c0'))?.waitingChanges.length).toBeGreaterThan(0)
+  await expect
+    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.length)
+    .toBeGreaterThan(0)
   bobs.grants = []
   await operator.put('orders/2', 'not for him')
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
@@ -106,7 +108,7 @@ test('a user who lets very much wait leaves room for others, and all of it when 
   const after = replicaIn(solo.server, chain)?.log.commit ?? null
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
-  const waiting = () => replicaIn(solo.server, chain)?.waitingChanges.length
+  const waiting = () => replicaIn(solo.server, chain)?.changefeed.waiting.length
   for (const client of ['client-a', 'client-b']) {
     const messages = Array.from(
       { length: 40_000 },

@@ -51,11 +51,11 @@ test('a server that cannot read its predecessor says of which chain and which en
   for (let i = 0; i < 2; i++)
     expect(() => server.incoming.onPayload(n0, payload, ANYBODY)).toThrow(FrameError)
   const status = server.status()
-  expect(status.replicas[0]?.unread?.seq).toBe(2)
+  expect(status.replicas[0]?.unreadable?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // Whoever is no server of this cluster cannot make it say so.
   expect(() => server.incoming.onPayload('stranger', payload, ANYBODY)).toThrow(FrameError)
-  expect(server.status().replicas[0]?.unread?.text).toMatch(/of n0/)
+  expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })
 
 test('the log gives back all that can be read, and says what cannot', () => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { createReplica, type Replica } from '../../chain/state.ts'
+import { createReplica } from '../../chain/extensions.ts'
+import type { Replica } from '../../chain/state.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -326,26 +327,26 @@ describe('leases', () => {
   test('ReadUnderLease: so it does with what a tail told it', () => {
     const world = World.whole()
     const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').question = { id: 1, kind: 'version', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = { id: 1, kind: 'version', askedAt: asMillis(0), reads: [read] }
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
-    world.at('n2').question = null
+    world.at('n2').query = null
     world.at('n2').waitingReads = [read]
     expect(() => world.look('n2')).not.toThrow()
-    world.at('n2').question = { id: 2, kind: 'version', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = { id: 2, kind: 'version', askedAt: asMillis(0), reads: [read] }
     world.at('n2').waitingReads = []
     world.look('n2')
-    world.at('n2').question = null
+    world.at('n2').query = null
     expect(() => world.look('n2')).toThrow(/ReadUnderLease.*n2/)
   })
 
   test('a barrier needs no lease', () => {
     const world = World.whole()
     const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').question = { id: 1, kind: 'barrier', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = { id: 1, kind: 'barrier', askedAt: asMillis(0), reads: [read] }
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
-    world.at('n2').question = null
+    world.at('n2').query = null
     expect(() => world.look('n2')).not.toThrow()
   })
 

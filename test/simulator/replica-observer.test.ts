@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createReplica } from '../../chain/state.ts'
+import { createReplica } from '../../chain/extensions.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
@@ -85,9 +85,9 @@ test('who serves is named by its configuration', () => {
 test('no read joins a question in flight', () => {
   const { replica, look } = world()
   const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
-  replica.question = { id: 1, kind: 'version', askedAt: asMillis(5), reads: [read(5)] }
+  replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), reads: [read(5)] }
   expect(look).not.toThrow()
-  replica.question = { id: 1, kind: 'version', askedAt: asMillis(5), reads: [read(5), read(6)] }
+  replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), reads: [read(5), read(6)] }
   expect(look).toThrow(
     /share the next one.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
   )

@@ -279,7 +279,7 @@ const summary = (replica: ChainServer['replica']) =>
         up: replica.upstream && { linked: replica.upstream.linked, target: replica.upstream.target },
         incoming: replica.incoming,
         reads: replica.waitingReads.length,
-        question: replica.question?.kind,
+        query: replica.query?.kind,
         report: replica.reportState,
       }
 

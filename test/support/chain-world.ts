@@ -1,6 +1,6 @@
 import type { Holder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaOptions } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ReplicaOptions } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'

@@ -97,9 +97,9 @@ export class ScenarioWorld {
         return this.#running.breakLink(this.#server(first), this.#server(words[1]))
       case 'unreadable': {
         const [by, of] = [this.#server(first), this.#server(words[1])]
-        const unread = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
+        const unreadable = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
         this.#running.link(of, by).length = 0
-        return this.#turn(first, { type: 'peer-down', server: of.id, unread })
+        return this.#turn(first, { type: 'peer-down', server: of.id, unreadable })
       }
       case 'sync':
         for (const server of this.#named(words)) {

@@ -59,7 +59,7 @@ function leaseView(
 }
 
 function replicaView(replica: Replica): ReplicaView {
-  const { chain, config, serving, log, question, waitingReads, behindReads } = replica
+  const { chain, config, serving, log, query, waitingReads, behindReads } = replica
   return {
     chain,
     role: roleOf(replica),
@@ -71,8 +71,8 @@ function replicaView(replica: Replica): ReplicaView {
     commit: log.commit.seq,
     log: logOf(replica),
     keys: keysOf(replica),
-    waitingReads: waitingReads.length + behindReads.length + (question?.reads.length ?? 0),
-    question: question?.kind ?? null,
+    waitingReads: waitingReads.length + behindReads.length + (query?.reads.length ?? 0),
+    question: query?.kind ?? null,
   }
 }
 

@@ -2,16 +2,10 @@
 
 import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
+import { createReplica } from '../../../chain/extensions.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { Log } from '../../../chain/log.ts'
-import {
-  createReplica,
-  isHead,
-  isLeaseValid,
-  isTail,
-  type Replica,
-  selfMember,
-} from '../../../chain/state.ts'
+import { isHead, isLeaseValid, isTail, type Replica, selfMember } from '../../../chain/state.ts'
 import { type Addressee, type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
@@ -154,6 +148,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       selfCache: 'skip',
       hopMs: 'skip',
       limits: 'skip',
+      hooks: 'skip',
+      cleanShift: 'skip', // it follows from log and store
       programRunner: 'skip', // none are called
       store: 'skip', // the disk is written down separately
       nowMs: 'skip',
@@ -163,11 +159,10 @@ function rulesAt(nowMs: number): CanonicalRules {
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: ageAtTick(retryMs),
-      // Unlike the question to the tail, the one for slots is looked at in every iteration.
-      question: (value) => {
-        const question = value as Replica['question'] | Replica['slots']['question'] | number
-        const isForSlots = typeof question === 'object' && question !== null && 'isOpen' in question
-        return isForSlots ? [question, age(retryMs)(question.askedAt)] : question
+      // Unlike the query to the tail, the request for slots is looked at in every iteration.
+      pageRequest: (value) => {
+        const request = value as Replica['slots']['pageRequest']
+        return request === null ? null : [request, age(retryMs)(request.askedAt)]
       },
       heardAt: ageAtTick(stallMs), // this also covers silence, whose limit is shorter
       progressAt: ageAtTick(retryMs * 8),
@@ -175,9 +170,10 @@ function rulesAt(nowMs: number): CanonicalRules {
       ackedAt: age(heartbeatMs),
       since: age(stallMs),
       leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
-      sessionsScannedAt: 'skip', // no session expires so soon
-      sessionHeard: 'skip',
+      clientSessions: 'skip', // no session expires so soon, and the index follows from the log
       background: 'skip', // no key expires here, and no collection ends
+      collections: 'skip',
+      expiryFrom: 'skip',
       verdicts: 'skip',
     },
     open: (value) => {
@@ -435,6 +431,6 @@ export const namesServer = (config: ChainConfig, server: ServerId): boolean =>
   memberOf(config, server) !== null || config.joining?.server === server
 
 function waitingOf(replica: Replica): number[] {
-  const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.question?.reads ?? [])]
+  const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.query?.reads ?? [])]
   return [...reads, ...replica.parked, ...[...replica.waiters.values()].flat()].map(({ request }) => request)
 }

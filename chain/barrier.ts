@@ -1,0 +1,85 @@
+/**
+ * Strong reads without a lease (ARCHITECTURE §6). The paper has none: it assumes that a replica knows whether
+ * it is still a member. A barrier takes the place of the version query. It travels from the head to the tail
+ * like a write, so its answer proves that every member was still in this epoch after the reads began.
+ */
+
+import type { ChainMessage } from '../protocol/chain-messages.ts'
+import type { Seq, ServerId } from '../protocol/ids.ts'
+import { recommit } from './commit.ts'
+import type { Outbox } from './events.ts'
+import { answerQuery, beginQuery } from './read-path.ts'
+import type { Replica } from './state.ts'
+import { isHead, isLeaseValid, isTail, selfMember } from './state.ts'
+
+/** Whether the next query must be a barrier. */
+export const needsBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
+
+/** Sends a barrier to the head for the reads that wait. */
+export function sendBarrier(replica: Replica, out: Outbox): void {
+  const { config, counters, self } = replica
+  const query = beginQuery(replica, 'barrier')
+  if (query === null || config === null) return
+  replica.barrierNext = false
+  counters.barriers++
+  counters.barrierReads += query.reads.length
+  const head = config.members[0]
+  if (isHead(replica)) moveBarrier(replica, query.id, self, out)
+  else if (head !== undefined)
+    out.send(head.server, { type: 'barrier', epoch: config.epoch, query: query.id, origin: self })
+}
+
+/**
+ * The head takes a barrier from any replica that asks. The others take it only from their predecessor, behind
+ * its entries.
+ */
+export function onBarrier(
+  replica: Replica,
+  from: ServerId,
+  message: Extract<ChainMessage, { type: 'barrier' }>,
+  out: Outbox,
+): void {
+  const head = replica.config?.members[0]?.server === replica.self
+  if (!head && (replica.upstream?.server !== from || !replica.upstream.linked)) return
+  moveBarrier(replica, message.query, message.origin as ServerId, out)
+}
+
+/**
+ * Moves a barrier on: the head starts it, each member passes it on behind the entries it has sent, and the
+ * tail answers.
+ */
+function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
+  if (replica.config === null || selfMember(replica) === null) return
+  // A tail that still waits for its handoff answers right after it (see `answerHeldBarriers`).
+  if (!isTail(replica) || !replica.serving) {
+    replica.barriers.set(origin, query)
+    return
+  }
+  recommit(replica, out)
+  const commit = replica.log.commit.seq
+  if (origin === replica.self) return onBarrierReply(replica, query, commit, out)
+  out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
+}
+
+/** Passes barriers on behind this iteration's entries. Only the order of the link makes them barriers. */
+export function passBarriers(replica: Replica, out: Outbox): void {
+  if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
+  for (const [origin, query] of replica.barriers) {
+    out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query, origin })
+  }
+  replica.barriers.clear()
+}
+
+/** Answers the barriers that waited until this new tail began to serve. */
+export function answerHeldBarriers(replica: Replica, out: Outbox): void {
+  const held = [...replica.barriers]
+  replica.barriers.clear()
+  for (const [origin, query] of held) moveBarrier(replica, query, origin, out)
+}
+
+export function onBarrierReply(replica: Replica, id: number, commit: Seq, out: Outbox): void {
+  const { query } = replica
+  if (query?.id !== id || query.kind !== 'barrier') return
+  replica.query = null
+  answerQuery(replica, query, commit, out)
+}

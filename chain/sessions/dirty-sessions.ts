@@ -1,0 +1,109 @@
+import { OPERATORS } from '../../protocol/access.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { resultBytes } from '../../protocol/entry.ts'
+import type { RequestNumber, Seq, SessionId } from '../../protocol/ids.ts'
+import { asSeq, asSessionId } from '../../protocol/ids.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { Log } from '../log.ts'
+
+/**
+ * An index of what the dirty entries of a log do to client sessions. Only the head needs it, so it is brought
+ * up to date when somebody asks.
+ */
+export class DirtySessions {
+  /** The dirty entries up to this seq are in the index. */
+  #upTo = 0
+  readonly #requests = new ShortLivedMap<SessionId, ShortLivedMap<RequestNumber, Seq>>()
+  readonly #resultBytes = new ShortLivedMap<SessionId, number>()
+  readonly #openers = new Map<SessionId, string>()
+  readonly #openingCounts = new Map<string, number>()
+  readonly #expiring = new Set<SessionId>()
+
+  /** Returns the seq of the dirty entry that answers this request, or null. */
+  seqOf(session: SessionId, requestNumber: RequestNumber): Seq | null {
+    return this.#requests.get(session)?.get(requestNumber) ?? null
+  }
+
+  /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
+  resultsOf(session: SessionId): { readonly count: number; readonly bytes: number } {
+    return { count: this.#requests.get(session)?.size ?? 0, bytes: this.#resultBytes.get(session) ?? 0 }
+  }
+
+  isExpiring(session: SessionId): boolean {
+    return this.#expiring.has(session)
+  }
+
+  /** Returns the owner of a session that a dirty entry opens; null if none does. */
+  openerOf(session: SessionId): string | null {
+    return this.#openers.get(session) ?? null
+  }
+
+  /** Number of sessions that dirty entries open. */
+  get openingCount(): number {
+    return this.#openers.size
+  }
+
+  openingCountOf(owner: string): number {
+    return this.#openingCounts.get(owner) ?? 0
+  }
+
+  /** Adds the dirty entries that were appended since the last call. */
+  catchUp(log: Log): this {
+    for (let seq = Math.max(this.#upTo, log.commit.seq) + 1; seq <= log.last; seq++) {
+      const entry = log.entryAt(asSeq(seq))
+      if (entry !== null) this.#add(entry)
+      this.#upTo = seq
+    }
+    return this
+  }
+
+  #add({ seq, origin, sessions }: Entry): void {
+    if (sessions?.opens) {
+      const owner = sessions.owner ?? OPERATORS
+      this.#openers.set(asSessionId(seq), owner)
+      addTo(this.#openingCounts, owner, 1)
+    }
+    if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
+    if (origin === null) return
+    const requests = this.#requests.get(origin.session) ?? new ShortLivedMap()
+    if (requests.size === 0) this.#requests.set(origin.session, requests)
+    requests.set(origin.requestNumber, seq)
+    addTo(this.#resultBytes, origin.session, resultBytes(origin.result))
+  }
+
+  /** Removes an entry that has committed. */
+  remove({ seq, origin, sessions }: Entry): void {
+    if (seq > this.#upTo) return
+    if (sessions?.opens) {
+      this.#openers.delete(asSessionId(seq))
+      addTo(this.#openingCounts, sessions.owner ?? OPERATORS, -1)
+    }
+    if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
+    if (origin === null) return
+    const requests = this.#requests.get(origin.session)
+    requests?.delete(origin.requestNumber)
+    if (requests?.size === 0) this.#requests.delete(origin.session)
+    addTo(this.#resultBytes, origin.session, -resultBytes(origin.result))
+  }
+
+  clear(): void {
+    this.#upTo = 0
+    this.#requests.clear()
+    this.#resultBytes.clear()
+    this.#openers.clear()
+    this.#openingCounts.clear()
+    this.#expiring.clear()
+  }
+}
+
+/** Changes a sum. The map holds no sum that is zero. */
+function addTo<Name>(
+  sums: Map<Name, number> | ShortLivedMap<Name, number>,
+  name: Name,
+  amount: number,
+): void {
+  if (amount === 0) return
+  const sum = (sums.get(name) ?? 0) + amount
+  if (sum === 0) sums.delete(name)
+  else sums.set(name, sum)
+}

@@ -1,0 +1,66 @@
+import { memberOf } from '../../protocol/chain-config.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
+import { hasBackgroundWork } from '../background/background.ts'
+import { roleOf } from '../configuration.ts'
+import { unreadableText } from '../recovery/unreadable.ts'
+import { foreignKeys } from '../slots/slot-target.ts'
+import type { Replica } from '../state.ts'
+import { isLeaseValid } from '../state.ts'
+
+/** Describes one replica for status pages. */
+export function replicaStatus(replica: Replica): ReplicaStatus {
+  const { log, config, downstream, upstream } = replica
+  const foreign = foreignKeys(replica)
+  return {
+    chain: replica.chain,
+    role: roleOf(replica),
+    epoch: config?.epoch ?? 0,
+    members: config?.members ?? [],
+    joining: config?.joining ?? null,
+    serving: replica.serving,
+    leaving: config !== null && memberOf(config, replica.self)?.leaving === true,
+    last: log.last,
+    durable: replica.incoming === null ? replica.walDurable : 0,
+    upstreamDurable: replica.upstreamDurable,
+    commit: log.commit.seq,
+    dirty: log.dirtyCount,
+    keys: replica.store.keyCount - foreign.copied,
+    holdsForeign: foreign.any,
+    sessions: replica.store.sessionCount,
+    isLeaseValid: isLeaseValid(replica),
+    leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),
+    successor:
+      downstream === null
+        ? null
+        : {
+            server: downstream.server,
+            lag: log.last - downstream.received,
+            hopMs: Math.round(downstream.hopMs * 10) / 10,
+          },
+    predecessor: upstream === null ? null : { server: upstream.server, linked: upstream.linked },
+    receivingSnapshot: replica.incoming !== null,
+    delegations: replica.delegations.count,
+    delegationWaitMs: Math.round(replica.delegations.waitedMs),
+    waitingReads:
+      replica.waitingReads.length + (replica.query?.reads.length ?? 0) + replica.expiry.verdicts.count,
+    suspects: replica.suspects,
+    unreadable:
+      replica.unreadable === null
+        ? null
+        : { seq: replica.unreadable.seq, text: unreadableText(replica) ?? '' },
+    counters: { ...replica.counters },
+  }
+}
+
+/** Whether nothing here waits for a retry or a timeout. Ticks may be rare then, unless a key expires. */
+export const waitsForNothing = (replica: Replica): boolean =>
+  replica.log.dirtyCount === 0 &&
+  replica.query === null &&
+  replica.behindReads.length + replica.changefeed.waiting.length + replica.parked.length === 0 &&
+  replica.expiry.verdicts.count === 0 &&
+  !hasBackgroundWork(replica) &&
+  replica.delegations.count === 0 &&
+  replica.upstream?.linked !== false &&
+  replica.slots.sweep === null &&
+  !replica.config?.joining &&
+  !replica.config?.moving

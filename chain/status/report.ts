@@ -1,0 +1,32 @@
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { Outbox } from '../events.ts'
+import { reportLeft } from '../leaving/leaving.ts'
+import { tookOf } from '../slots/slot-report.ts'
+import type { Replica } from '../state.ts'
+import { isListed } from '../state.ts'
+
+/** Tells the manager where this replica stands, if that is news. */
+export function sendReport(replica: Replica, out: Outbox): void {
+  const { config, lastReport } = replica
+  if (config === null || !isListed(replica)) return
+  reportLeft(replica)
+  const took = tookOf(replica)
+  const report: ReplicaReport = {
+    server: replica.self,
+    incarnation: replica.incarnation,
+    epoch: config.epoch,
+    state: replica.reportState,
+    suspects: replica.suspects,
+    ...(took !== undefined && { took }),
+  }
+  const same =
+    lastReport !== null &&
+    lastReport.epoch === report.epoch &&
+    lastReport.state === report.state &&
+    lastReport.suspects === report.suspects &&
+    lastReport.took?.move === took?.move &&
+    lastReport.took?.epoch === took?.epoch
+  if (same) return
+  replica.lastReport = report
+  out.report(report)
+}
