@@ -1,4 +1,4 @@
-/** A joining member must know where the others are before its own log tells it. */
+/** Asks a running ensemble for its members. A joining member needs their addresses before it has a log. */
 
 import { coordinator } from '../../client/coordinator/client.ts'
 import { plainHost } from '../../protocol/address.ts'
@@ -9,10 +9,10 @@ import type { EnsembleMember } from './options.ts'
 const PATIENCE_MS = 10_000
 
 /**
- * The members of a running ensemble, as `/zookeeper/config` names them.
+ * Returns the members of a running ensemble, from `/zookeeper/config`.
  *
- * @param access - how they are spoken to, and as whom.
- * @throws none of these has answered in ten seconds, or they name nobody.
+ * @param access - the TLS settings and credentials for the connection.
+ * @throws if no server answers within ten seconds, or the znode lists no members.
  */
 export async function membersOf(
   servers: readonly string[],

@@ -1,12 +1,12 @@
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 
-/** Number of connections for each durable number of the directory. */
+/** How many connection numbers each incarnation number of the data directory reserves. */
 const BLOCK = 1000
 
 /**
- * Gives numbers to client connections. They grow for ever, also across restarts: the state machine tells by
- * them which of two connections of one session is older. Each incarnation of the data directory stands for a
- * block of numbers.
+ * Assigns numbers to client connections. The numbers always increase, also across restarts, because the state
+ * machine uses them to tell which of a session's connections is older. They are reserved in blocks, one per
+ * durable incarnation number of the data directory.
  */
 export class ConnectionNumbers {
   readonly #data: Pick<DataDirectory, 'nextIncarnation'>

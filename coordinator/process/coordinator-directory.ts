@@ -1,4 +1,7 @@
-/** Opens the data directory of a coordinator, unless this version would apply its log in another way. */
+/**
+ * Opens a coordinator's data directory. It refuses a log that this release would apply differently than the
+ * release that wrote it.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from '../../runtime/logger.ts'
@@ -19,16 +22,17 @@ export function openCoordinatorDirectory(options: {
   return openDataDirectory({ ...options, kind: 'coordinator', isTooOld })
 }
 
-/** Says where the write-ahead log of a coordinator is, and under which name it was written. */
+/** Returns the directory of a coordinator's write-ahead log, and the owner name stored in that log. */
 export const raftWalOf = (id: string, { path, dataId }: Pick<DataDirectory, 'path' | 'dataId'>) => ({
   directory: join(path, 'wal'),
   owner: `coordinator ${id} ${dataId}`,
 })
 
 /**
- * Whether the log names a session whose id was made of its zxid alone. Builds before the release of 0.2.0
- * made such ids, and the last of them wrote the same version into the directory. This version would give the
- * session another id when it applies the log, and would then refuse every write of that session.
+ * Whether the log contains a session id in the old format, which was built from the zxid alone. Builds before
+ * release 0.2.0 used that format, and the last of them wrote the same version number into the directory. This
+ * release would compute another id when it replays the log, and would then refuse every write of that
+ * session.
  */
 function hasOldSessionIds({ directory, owner }: ReturnType<typeof raftWalOf>): boolean {
   if (!existsSync(directory)) return false
@@ -38,7 +42,7 @@ function hasOldSessionIds({ directory, owner }: ReturnType<typeof raftWalOf>): b
     const { index, command } = record.entry
     if (command === null || decodeFounding(command) !== null || decodeMembership(command) !== null) continue
     const { session } = decodeCommand(command)
-    // Below its upper byte, a new id has the time, which is far greater than any zxid.
+    // In the new format, the bits below the top byte hold the time, which is far greater than any zxid.
     if (session !== 0n && BigInt.asUintN(56, session) < index) return true
   }
   return false

@@ -34,24 +34,25 @@ interface CoordinatorProcessOptions {
   readonly transport: string
   readonly limits?: ListenerSettings
   /**
-   * Client addresses of the ensemble that this member joins; null: it founds one, or belongs to it already.
+   * Client addresses of the ensemble to join. Null if this member starts a new ensemble, or already belongs
+   * to one.
    */
   readonly join?: readonly string[] | null
-  /** Null: no manager in this process. */
+  /** Cluster options for this process's manager, or null to run no manager. */
   readonly manager: Omit<ClusterOptions, 'clusterId'> | null
-  /** The secret of the cluster; null: it has none, and nobody has to prove an identity. Default: null. */
+  /** The secret of the cluster. Default: null, no secret and no authentication. */
   readonly secret?: ClusterSecret | null
   /**
-   * The secret before this one. The tree is closed by it until this process's manager has given the tree to
-   * the new one. Default: null.
+   * The previous secret. It gives access to the tree until this process's manager has changed the ACLs to the
+   * new secret. Default: null.
    */
   readonly formerSecret?: ClusterSecret | null
-  /** Null: all listeners and links are unencrypted. Default: null. */
+  /** TLS files for all listeners and links. Default: null, no encryption. */
   readonly tls?: TlsFiles | null
   readonly logger: Logger
 }
 
-/** @throws where the directory is another's, a port is taken or the log is corrupt. */
+/** @throws if the directory belongs to another process, a port is in use, or the log is corrupt. */
 export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
 ): Promise<{ stop(): Promise<void> }> {
@@ -59,7 +60,7 @@ export async function startCoordinatorProcess(
   checkNodeName('node', id)
   checkNodeName('cluster', options.clusterName)
   checkTransport(options.transport)
-  ownMember(options) // before a directory is made for a member that is none
+  ownMember(options) // validate the member list before creating a directory
   const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   const tls = NodeTls.of(options.tls ?? null, logger)
@@ -73,7 +74,7 @@ export async function startCoordinatorProcess(
     data,
     transport: options.transport,
     joins: join !== null,
-    // Users of the store have no business at this port.
+    // Only processes of the cluster may connect to the peer port, not users of the store.
     ...(secret !== null && { proof: linkProof(secret, null) }),
     tls,
     ...options.limits,
@@ -81,8 +82,8 @@ export async function startCoordinatorProcess(
     logger,
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
-  // The manager prefers the member of its own process, so that it sees what this process sees, and survives
-  // with it. A member that the log no longer names may serve an old tree.
+  // The manager connects to the members that the log lists, at this process's actual address for our own
+  // member. A member that the log no longer lists may serve an old tree.
   const known = member.memberAddresses.map(addressText)
   const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
@@ -116,7 +117,7 @@ export async function startCoordinatorProcess(
   }
 }
 
-/** Tells the http listener what to answer about this process. */
+/** Returns the functions that answer the http listener's status, health and metrics requests. */
 function httpAnswers(parts: {
   readonly member: Coordinator
   readonly manager: Manager | null
@@ -148,9 +149,10 @@ function httpAnswers(parts: {
 }
 
 /**
- * A joining member asks the ensemble once where its members are. Afterwards its own log tells it.
+ * Returns the members to start with. A joining member asks the ensemble for them once. Afterwards it finds
+ * them in its own log.
  *
- * @throws none of them has answered in time.
+ * @throws if no member answers in time.
  */
 async function knownMembers(
   { id, members }: CoordinatorProcessOptions,

@@ -30,16 +30,19 @@ import type { MemberStatus } from './status.ts'
 
 export interface Coordinator {
   readonly clientAddress: Address
-  /** `null`: the transport needs no address. */
+  /** The address for other members, or `null` if the transport needs none. */
   readonly peerAddress: Address | null
-  /** Addresses of all members, as the log has them; empty before the ensemble has written them down. */
+  /** Client addresses of all members, from the log. Empty until the ensemble has stored its members there. */
   readonly memberAddresses: readonly Address[]
   status(): MemberStatus
   /** Time from the arrival of a packet to its reply, by operation, since the start or `srst`. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
-  /** Times of the log's fdatasyncs. */
+  /** Durations of the log's fdatasync calls. */
   readonly syncTimes: LatencyHistogram
-  /** Stops serving and puts everything on the disk. A leader hands over first, unless told not to. */
+  /**
+   * Stops serving and flushes everything to disk. A leader first transfers its leadership, unless `handOver`
+   * is false.
+   */
   stop(options?: { readonly handOver?: boolean }): Promise<void>
 }
 
@@ -47,15 +50,15 @@ export interface Coordinator {
  * Starts a member of a coordinator ensemble. Resolves once it listens; clients are served as soon as there is
  * a leader.
  *
- * @throws where a port is taken, the options contradict each other, or the disk does not hold what this
- * member once wrote: {@link WalCorruptError}, {@link WalForeignError}, {@link SnapshotCorruptError}.
+ * @throws if a port is in use, the options contradict each other, or the disk does not hold what this member
+ * once wrote: {@link WalCorruptError}, {@link WalForeignError}, {@link SnapshotCorruptError}.
  *
  * @example
  * const data = openCoordinatorDirectory({ path: 'data/coordinator-1', id: 'coordinator-1' })
  * const member = await startCoordinator({ id: 'coordinator-1', members, clusterName: 'main', data, logger })
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
-  ownMember(options) // before anything is made for a member that is none
+  ownMember(options) // validate the member list before creating anything
   const coordinator = new MemberHost(options)
   try {
     await coordinator.start()
@@ -98,7 +101,8 @@ class MemberHost implements Coordinator {
 
   get memberAddresses(): readonly Address[] {
     const members = this.#member === null ? [] : newestOf(this.#member.raft.memberships).members
-    // This member may have been started on another port than the log says. Its manager must find it.
+    // For our own member, use the actual address. It may differ from the one in the log, and our manager must
+    // reach it.
     return members.flatMap((member) =>
       member.id === this.#options.id ? this.clientAddress : (addressesOf(member)?.client ?? []),
     )
@@ -113,7 +117,7 @@ class MemberHost implements Coordinator {
     return this.#member.status()
   }
 
-  /** Recovers what the disk holds, then takes part, then serves. */
+  /** Recovers from disk, connects to the peers, and then accepts clients. */
   async start(): Promise<void> {
     const { clientListen, tls = null, logger } = this.#options
     const own = ownMember(this.#options)
@@ -167,7 +171,7 @@ class MemberHost implements Coordinator {
       listen: peerListen ?? { host: own.host, port: own.peerPort },
       ...proof,
       secure,
-      // Users of the store have no business at this port.
+      // Only processes of the cluster may connect to the peer port, not users of the store.
       ...(proof === undefined && secure?.mutual && { certificates: new Certificates(null) }),
       events: {
         onPayload: (from, payload, { member: isMember }) => {
@@ -206,7 +210,7 @@ class MemberHost implements Coordinator {
     }
   }
 
-  /** Before there are links, nothing is sent. */
+  /** The member's link to its peers. Messages are dropped until the transport is open. */
   readonly #peers: PeerPort = {
     learn: (members) => {
       for (const member of members) {
@@ -219,7 +223,7 @@ class MemberHost implements Coordinator {
     flush: (): readonly MemberId[] => this.#links?.flush() ?? [],
   }
 
-  /** The process stays up to tell why; it can no longer be reached. */
+  /** Closes the peer and client ports after a fatal error. The process stays up to report the error. */
   #onFailure(error: Error): void {
     this.#failed = true
     void this.#transport?.close()

@@ -11,10 +11,11 @@ import {
 
 /** The facts that all members of one ensemble share, from its first entry on. */
 export interface Ensemble {
-  /** Tells the data of two ensembles apart. */
+  /** A unique id, so that the data of two ensembles is never mixed. */
   readonly id: string
   /**
-   * Key of the sessions' passwords: any member can check what another one gave out. Never shown to clients.
+   * The key from which session passwords are derived, so that any member can check a password that another
+   * member issued. It is never sent to clients.
    */
   readonly secret: Uint8Array
 }
@@ -37,7 +38,10 @@ const FOUNDING = record('Founding', [
   ['secret', 'buffer'],
 ])
 
-/** The log entry by which a new ensemble learns its secret. If there are several, the first one counts. */
+/**
+ * Encodes the log entry that gives a new ensemble its id and secret. If the log has several such entries, the
+ * first one is used.
+ */
 export function encodeFounding({ id, secret }: Ensemble): Uint8Array {
   const writer = new JuteWriter()
   writeRecord(writer, FOUNDING, { magic: MAGIC, format: FORMAT, id, secret })
@@ -45,8 +49,8 @@ export function encodeFounding({ id, secret }: Ensemble): Uint8Array {
 }
 
 /**
- * @returns null for an entry of another kind.
- * @throws {JuteError} a founding entry of a format unknown here.
+ * Decodes a founding entry. Returns null for any other entry.
+ * @throws {JuteError} if the founding entry has an unknown format.
  */
 export function decodeFounding(bytes: Uint8Array): Ensemble | null {
   if (bytes.length < 4 || intAt(bytes, 0) !== MAGIC) return null

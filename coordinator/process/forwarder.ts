@@ -1,10 +1,10 @@
 /**
- * Brings commands to the leader, wherever that is. Each command is sent once. Where it may have got lost, its
- * client's connection is closed: so the client hears that the outcome is unknown, and only the client knows
- * whether trying again is right.
+ * Forwards commands to the current leader. Each command is sent once. If a command may have been lost, its
+ * client's connection is closed. That tells the client that the outcome is unknown, and only the client can
+ * decide whether to retry.
  *
- * A command that opens a session is repeated instead. That does no harm, because a session too many expires
- * by itself.
+ * A command that opens a session is resent instead. That is harmless, because an extra session simply
+ * expires.
  */
 
 import { FrameError } from '../../protocol/frame.ts'
@@ -21,18 +21,18 @@ export interface ForwarderServices {
   sendRejected(member: MemberId, connection: number): void
   /** A request of this session has reached the leader. */
   heard(session: bigint): void
-  /** The outcome of what this connection asked for is unknown. */
+  /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
   touched(): void
   wallMs(): number
 }
 
-/** A command for the leader's log, and whom to tell if it does not get there. */
+/** A command to propose, and whom to notify if it is rejected. */
 interface Candidate {
   readonly bytes: Uint8Array
-  /** `null`: this member itself. */
+  /** The member that forwarded the command, or `null` for this member. */
   readonly from: MemberId | null
-  /** Connection that waits for the command; 0: none does. */
+  /** The connection that waits for the command, or 0 if none does. */
   readonly connection: number
 }
 
@@ -50,16 +50,16 @@ export class Forwarder {
   /** True while this member knows of no leader, though the last one may still believe that it leads. */
   #leaderless = true
   #leads = false
-  /** Commands of this member's clients from a time without a leader. They are sent once there is one. */
+  /** Commands of our clients that arrived while there was no leader. They are sent once there is one. */
   #unsent: Command[] = []
-  /** Commands that this member, as the leader, proposes together when the iteration ends. */
+  /** Commands that this member, as the leader, proposes together at the end of the iteration. */
   #candidates: Candidate[] = []
   #proposing: readonly Candidate[] = []
   /** Number of commands that were sent and are not applied yet, by connection of this member. */
   readonly #pending = new Map<number, number>()
-  /** The command that opens a connection's session, from when it was sent until it is applied. */
+  /** The command that opens each connection's session, while it is sent but not yet applied. */
   readonly #openings = new Map<number, Command>()
-  /** Connections whose opening may have got lost. */
+  /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
   constructor(options: { self: MemberId; number: number; services: ForwarderServices }) {
@@ -96,7 +96,8 @@ export class Forwarder {
   }
 
   /**
-   * Repeats the opening commands that may have got lost. Call it often: the link to the leader may be back.
+   * Resends the commands to open a session that may have been lost. Call it often, because the link to the
+   * leader may be back.
    */
   repeatOpenings(): void {
     if (this.#lostOpenings.size === 0 || this.#leaderless || this.#leadership === null) return
@@ -108,13 +109,16 @@ export class Forwarder {
     }
   }
 
-  /** The last command of this connection did not reach a leader, or nobody knows whether it did. */
+  /** Handles a connection whose last command did not reach a leader, or may not have. */
   onLost(connection: number): void {
     if (this.#openings.has(connection)) this.#lostOpenings.add(connection)
     else this.#services.closeClient(connection)
   }
 
-  /** A peer takes this member for the leader. @throws {FrameError} what it sent is no command. */
+  /**
+   * Handles a command that a peer forwarded, because it believes that we are the leader.
+   * @throws {FrameError} if the bytes are not a command.
+   */
   onForwarded(from: MemberId, bytes: Uint8Array): void {
     const { session, owner } = decodeForwarded(bytes)
     const connection = owner?.connection ?? 0
@@ -146,7 +150,7 @@ export class Forwarder {
     }
   }
 
-  /** Gives up the `reconfig` that is under way. */
+  /** Proposes to abort the running `reconfig`. */
   abandonReconfig(): void {
     const op = { type: 'abandon-reconfig' } as const
     const bytes = encodeCommand({
@@ -164,7 +168,10 @@ export class Forwarder {
     this.#candidates.push({ bytes: encodeFounding(ensemble), from: null, connection: 0 })
   }
 
-  /** Returns what is to be proposed in one step. The ids are positions in this list, for `onRejected`. */
+  /**
+   * Returns the commands to propose in one batch. Their ids are their positions in this list, which
+   * `onRejected` uses.
+   */
   takeProposals(): { readonly id: ProposalId; readonly command: Uint8Array }[] {
     this.#proposing = this.#candidates
     this.#candidates = []
@@ -177,16 +184,16 @@ export class Forwarder {
 
   onRejected(id: ProposalId): void {
     const candidate = this.#proposing[id]
-    if (candidate === undefined || candidate.connection === 0) return // proposed again when it is due
+    if (candidate === undefined || candidate.connection === 0) return // internal commands are proposed again later
     if (candidate.from === null) this.onLost(candidate.connection)
     else this.#services.sendRejected(candidate.from, candidate.connection)
   }
 
-  /** An entry was applied. A client of ours may wait for it. */
+  /** Records that an entry was applied, in case it is a pending command of one of our clients. */
   onApplied(command: Command): void {
     const { owner } = command
     if (owner === null || owner.member !== this.#number) return
-    if (isOpening(command) && !this.#openings.delete(owner.connection)) return // a copy
+    if (isOpening(command) && !this.#openings.delete(owner.connection)) return // a duplicate
     const count = this.#pending.get(owner.connection)
     if (count === undefined) return
     if (count === 1) this.#pending.delete(owner.connection)
@@ -194,8 +201,8 @@ export class Forwarder {
   }
 
   /**
-   * `leader` is null while there is none. Commands that were sent to the last leader may still take effect,
-   * and be applied here.
+   * Handles a change of leader. `leader` is null while there is none. Commands sent to the previous leader
+   * may still be committed and applied.
    */
   onRole(leader: MemberId | null, term: Term): void {
     this.#leads = leader === this.#self
@@ -219,7 +226,7 @@ export class Forwarder {
     for (const connection of [...this.#pending.keys()]) this.onLost(connection)
   }
 
-  /** The connection is gone. What it has sent may still take effect. */
+  /** Forgets a closed connection. Commands that it has sent may still be applied. */
   drop(connection: number): void {
     this.#pending.delete(connection)
     this.#openings.delete(connection)

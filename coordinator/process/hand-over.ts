@@ -1,14 +1,15 @@
 import type { Timers } from '../../protocol/timers.ts'
 import type { RaftHost } from './raft-host.ts'
 
-/** How long a leader that stops waits for another one. */
+/** How long a leader that is shutting down waits for another member to take over. */
 const HAND_OVER_MS = 1000
 const HAND_OVER_LOOK_MS = 5
 
 /**
- * Makes the member that holds most of the log lead. An election by timeout would take ten times as long.
+ * Transfers the leadership to the most up-to-date voter. An election after a timeout would take ten times as
+ * long.
  *
- * @param done - called, perhaps at once, when another member leads, or none could take over in a second.
+ * @param done - called, perhaps at once, when this member no longer leads, or after one second.
  */
 export function handOver(raftHost: RaftHost, timers: Timers, done: () => void): void {
   const { role, voters } = raftHost.raft

@@ -1,7 +1,6 @@
 /**
- * What the leader of the ensemble does on its own initiative: it founds the ensemble, writes down who belongs
- * to it, leads it to the members that a client wants, and ends sessions and znodes whose time has come. All
- * of it takes effect through the log.
+ * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
+ * members, carries out a `reconfig`, and expires sessions and znodes. All of this goes through the log.
  */
 import { newestOf } from '../raft/membership.ts'
 import { LIMITS } from '../znodes/limits.ts'
@@ -31,9 +30,9 @@ export class LeaderDuties {
   readonly #parts: LeaderParts
   readonly #reconfigurer: Reconfigurer
   #reapedMs = 0
-  /** A tick has passed since the last search for silent sessions. */
+  /** Whether a tick has passed since the last check for expired sessions. */
   #expiryDue = false
-  /** The term in which this member has proposed to found the ensemble. */
+  /** The term in which this member last proposed the founding entry. */
   #foundedInTerm = -1
 
   constructor(parts: LeaderParts) {
@@ -51,8 +50,8 @@ export class LeaderDuties {
   }
 
   /**
-   * Runs after the sockets have been read: a session that was heard in this iteration is not taken for
-   * silent.
+   * Runs after the sockets have been read, so that a session that was active in this iteration is not
+   * expired.
    */
   onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
@@ -63,12 +62,13 @@ export class LeaderDuties {
     this.#changeMembers(nowMs)
   }
 
-  /** The first leader draws the secret that all members share. */
+  /** Proposes the founding entry of a new ensemble, with the random secret that all members share. */
   #foundEnsemble(): void {
     const { machine, ports, forwarder, raftHost } = this.#parts
     const { role, commit, term } = raftHost.raft
     if (machine.ensemble !== null || role.type !== 'leader') return
-    // Once its own first entry is committed, a leader knows whether an earlier one has founded the ensemble.
+    // Wait until our own first entry is committed. Only then do we know that no earlier leader has committed
+    // a founding entry.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
     this.#foundedInTerm = term
     forwarder.found(ports.secrets.newEnsemble())

@@ -6,9 +6,9 @@ import type { MemberSettings } from './options.ts'
 
 const ZOOKEEPER_TICK_MS = 500
 /**
- * ZooKeeper grants 20 ticks at most, which are 40 s with its usual tick. Programs such as Patroni ask for 30
- * s and rely on it without a look at what they got. Our tick is shorter, and must not make their sessions
- * shorter.
+ * The default limit for session timeouts. ZooKeeper grants at most 20 ticks, which is 40 s with its usual
+ * tick. Programs such as Patroni ask for 30 s and do not check what they were granted. Our tick is shorter,
+ * but that must not shorten their sessions.
  */
 const LONG_SESSION_MS = 40_000
 const INT_MAX = 0x7fffffff

@@ -1,4 +1,4 @@
-/** How a configuration of the log names its members: Raft's id, and an address in ZooKeeper's words. */
+/** Converts between the members of a Raft configuration and the rows of ZooKeeper's `/zookeeper/config`. */
 
 import { hostText, plainHost } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
@@ -8,8 +8,8 @@ import { type EnsembleRow, electionPortBeside, rowOf, textOfRow } from '../znode
 import { type EnsembleMember, memberNumberOf } from './options.ts'
 
 /**
- * The row that a member is founded with. Where everything runs in one process, members have names and no
- * addresses.
+ * Returns a member's row for the ensemble's first configuration. When all members run in one process, they
+ * have ids but no addresses.
  */
 export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): MemberRow {
   const { id, host = id, peerPort = 1, clientPort = 1 } = member
@@ -25,11 +25,17 @@ export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<Ensembl
   return { id: asMemberId(id), voter: true, address: rowText(ensembleRow) }
 }
 
-/** The row without the number, which is in the id, and without the role, which is in the vote. */
+/**
+ * Formats a row's address. The member number is left out, because the id has it. The role is fixed, because
+ * `voter` has it.
+ */
 const rowText = (row: EnsembleRow): string =>
   textOfRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
-/** Ids end in the number: new members are called like those that are there. */
+/**
+ * Converts a ZooKeeper row to a Raft member. A new member's id gets the same prefix as the ids in `like`,
+ * followed by its number.
+ */
 export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): MemberRow {
   const known = like.find(({ id }) => memberNumberOf(id) === row.number)
   const name = (like[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
@@ -41,8 +47,8 @@ export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): Membe
 }
 
 /**
- * Former versions wrote members down with one port for peers and elections. Returns what to write instead;
- * null: there are no such members.
+ * Older releases stored the same port for peers and elections. Returns the members with corrected election
+ * ports, or null if none needs a correction.
  */
 export function withElectionPorts(members: readonly MemberRow[]): readonly MemberRow[] | null {
   const corrected = members.map((member) => {
@@ -53,7 +59,7 @@ export function withElectionPorts(members: readonly MemberRow[]): readonly Membe
   return corrected.some((member, n) => member !== members[n]) ? corrected : null
 }
 
-/** The rows, with the role that each member really has. */
+/** Converts Raft members to ZooKeeper rows. The role is taken from `voter`. */
 export function ensembleRowsOf(members: readonly MemberRow[]): EnsembleRow[] {
   return members.flatMap(({ id, voter, address }) => {
     const row = rowOf(`server.${memberNumberOf(id)}=${address}`)
@@ -61,7 +67,7 @@ export function ensembleRowsOf(members: readonly MemberRow[]): EnsembleRow[] {
   })
 }
 
-/** Where peers and clients find a member; null where its address says nothing. */
+/** Returns a member's peer address and client address, or null if its stored address cannot be parsed. */
 export function addressesOf({
   id,
   address,

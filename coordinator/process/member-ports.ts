@@ -13,7 +13,7 @@ import type { PeerMessage } from './peer-messages.ts'
 import type { SnapshotStore } from './raft-host.ts'
 import type { RaftStorage, StoredRaft } from './raft-storage.ts'
 
-/** No port calls the member from inside these methods. */
+/** What a member needs from its process. These methods must not call back into the member synchronously. */
 export interface MemberPorts {
   readonly timers: Timers
   /** Wall clock, for the times of znodes. */
@@ -26,27 +26,27 @@ export interface MemberPorts {
   readonly peers: PeerPort
   readonly snapshots: SnapshotStore
   /**
-   * Calls `done` once the snapshot would survive a power cut. Until then the parts belong to the port. One
-   * snapshot at a time.
+   * Writes a snapshot, and calls `done` once it would survive a power cut. The caller must not modify the
+   * parts until then, and must write only one snapshot at a time.
    */
   writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
   readonly logger: Logger
-  /** Facts for the four-letter words. Default: nothing is known. */
+  /** Facts about the process, for the four-letter words. Default: none. */
   readonly processFacts?: ProcessFacts
-  /** This member takes part no longer, and says nothing more. Called once. */
+  /** Called once, when this member has failed and stopped sending messages. */
   onFailure(error: Error): void
 }
 
 export interface PeerPort {
-  /** Where the members of the ensemble can be found from now on. Absent: the names are enough. */
+  /** Sets the addresses of the ensemble's members. Absent if the transport needs only their ids. */
   learn?(members: readonly MemberRow[]): void
-  /** The message may get lost. */
+  /** Sends a message. It may be lost. */
   send(to: MemberId, message: PeerMessage): void
-  /** The iteration ends. @returns the peers whose messages since the last flush are lost. */
+  /** Called at the end of an iteration. Returns the peers whose messages since the last flush were lost. */
   flush(): readonly MemberId[]
 }
 
-/** The content of the disk at the start. */
+/** The state recovered from disk at startup. */
 export interface Recovered {
   readonly storage: RaftStorage
   readonly stored: StoredRaft

@@ -1,11 +1,11 @@
 /**
  * One member of the coordinator ensemble (ARCHITECTURE §7), without the process that it runs in: the Raft
  * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
- * ports, so that the simulator runs this very code.
+ * ports, so that the simulator runs the same code.
  *
- * Everything that arrives in one iteration of the event loop is fed to the cores. When the iteration ends,
- * the leader proposes what has come together, each peer gets one payload, each client one write, and the log
- * one append.
+ * Everything that arrives in one iteration of the event loop is fed to the cores. At the end of the iteration
+ * the leader proposes all collected commands as one batch. Each peer then gets one payload, each client one
+ * socket write, and the log one append.
  */
 
 import { FrameError } from '../../protocol/frame.ts'
@@ -43,11 +43,11 @@ import type { MemberStatus } from './status.ts'
 
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
-/** How often a member tells the leader which sessions it has heard. */
+/** How often a member reports its active sessions to the leader. */
 const HEARD_MS = 100
 
 export class CoordinatorMember {
-  /** Takes the sockets of clients. */
+  /** Accepts the connections of clients. */
   readonly listener: ZookeeperListener
   readonly #settings: MemberSettings
   readonly #ports: MemberPorts
@@ -68,23 +68,24 @@ export class CoordinatorMember {
   #elections = 0
   #iterationEnds = false
   /**
-   * The end of the iteration has begun. Messages to peers leave with it, and need no iteration of their own.
+   * True while `#endIteration` runs. Messages to peers are then flushed by it, and need no further iteration.
    */
   #endsTurn = false
   #leader: MemberId | null = null
   /**
-   * When the last leader was lost; `null` while there is a leader, and once the clients have been sent away.
+   * When the last leader was lost. `null` while there is a leader, and after the clients have been
+   * disconnected.
    */
   #leaderlessMs: number | null = null
   #saidHeardMs = 0
-  /** Reads that no leader has confirmed. They are asked for again at the next tick. */
+  /** Reads that no leader has confirmed. They are retried at the next tick. */
   #refusedReads: ReadId[] = []
   #failure: Error | null = null
   #stopped = false
 
   /**
-   * @throws {JuteError} the snapshot cannot be read. Throws what `adoptCluster` throws for another ensemble's
-   * data.
+   * @throws {JuteError} if the snapshot cannot be read. Also throws the error of `adoptCluster` if the data
+   * belongs to another ensemble.
    */
   constructor(settings: MemberSettings, ports: MemberPorts, recovered: Recovered) {
     this.#settings = settings
@@ -136,7 +137,9 @@ export class CoordinatorMember {
     })
   }
 
-  /** Begins to take part in elections. The member hears its peers even before. */
+  /**
+   * Starts the ticks, and with them elections. The member handles messages from peers even before this call.
+   */
   start(): void {
     this.#leaderlessMs = this.#nowMs
     this.#learnMembers()
@@ -147,18 +150,18 @@ export class CoordinatorMember {
     return this.#ports.timers.nowMs()
   }
 
-  // What arrives.
+  // Inputs.
 
-  /** @throws {FrameError} the payload comes from a process that is no peer of ours, or is malformed. */
+  /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
   onPayload(from: MemberId, { ensembleId, messages }: PeerPayload): void {
     if (this.#stopped) return
     const isMember = this.#knows(from)
-    // A log of another ensemble could win an election here.
+    // Reject members of another ensemble: one of them could win an election here, with its foreign log.
     const own = this.#ports.identity.clusterId ?? ''
     if (ensembleId !== '' && own !== '' && ensembleId !== own)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${own}`)
-    // A process of this very ensemble may know a configuration that we have yet to hear of. A joining member
-    // knows nobody.
+    // Accept an unknown sender from our own ensemble: it may be in a configuration that we have not received
+    // yet. A joining member does not know any member yet.
     const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
     if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
     for (const message of messages)
@@ -221,8 +224,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * A member that is cut off sends its clients away, because there may be a leader elsewhere. It waits for
-   * two elections: where votes are split, the first one elects nobody.
+   * Disconnects the clients if this member has had no leader for too long, because it may be partitioned from
+   * a leader. It waits for two elections, because the first may end in a split vote.
    */
   #sendClientsAway(nowMs: number): void {
     if (this.#leaderlessMs === null) return
@@ -259,7 +262,10 @@ export class CoordinatorMember {
     this.listener.flush()
   }
 
-  /** A configuration counts as soon as it is in the log: so do its addresses. */
+  /**
+   * Passes the members' addresses to the transport as soon as a configuration is in the log, because Raft
+   * uses it from then on.
+   */
   #learnMembers(): void {
     const { memberships } = this.raft
     if (memberships === this.#learnt) return
@@ -267,7 +273,7 @@ export class CoordinatorMember {
     this.#ports.peers.learn?.(newestOf(memberships).members)
   }
 
-  // What the cores want.
+  // Effects of the cores.
 
   readonly #raftUser: RaftUser = {
     send: (to, message) => {
@@ -279,7 +285,7 @@ export class CoordinatorMember {
     },
     restore: (snapshot) =>
       this.#reading(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
-    proposed: () => {}, // the log will tell whether the proposal takes effect
+    proposed: () => {}, // the outcome is known only when the entry is applied
     rejected: (id) => this.#forwarder.onRejected(id),
     readReady: (token) => this.#queue.step({ type: 'read-index-reached', token }),
     readRefused: (id) => this.#refusedReads.push(id),
@@ -297,7 +303,10 @@ export class CoordinatorMember {
     failed: (error) => this.fail(error),
   }
 
-  /** A member that went on without what it cannot read would hold another tree than the others. */
+  /**
+   * Runs `read`, and fails this member if the data cannot be decoded. If it skipped the data, its tree would
+   * differ from the other members' trees.
+   */
   #reading(what: string, read: () => void): void {
     if (this.#failure !== null) return
     try {
@@ -310,7 +319,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * The clients here get watch events first, then replies, then what they asked to read at this very state.
+   * Applies an entry. Our clients then get its watch events first, then its reply, then the answers to reads
+   * that waited for it.
    */
   #apply(entry: LogEntry): void {
     const founded = this.#machine.ensemble !== null
@@ -328,8 +338,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * The ACL of the ensemble's configuration lets only an administrator change it. Where the settings allow no
-   * administrator, clients on this machine may change it: otherwise nobody could.
+   * Lets a local client run a `reconfig` without an ACL check, if no administrator is configured. The ACL of
+   * `/zookeeper/config` allows only administrators, so nobody could change the members otherwise.
    */
   #ofOperator(command: Command): Command {
     const { op, owner } = command
@@ -340,7 +350,10 @@ export class CoordinatorMember {
     return mayAsk ? { ...command, identities: null } : command
   }
 
-  /** Data of two ensembles must never mix. */
+  /**
+   * Binds the data directory to this ensemble. Fails if it belongs to another one, because their data must
+   * never mix.
+   */
   #adopt({ id }: Ensemble): void {
     try {
       this.#ports.identity.adoptCluster(id)
@@ -379,8 +392,8 @@ export class CoordinatorMember {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
     },
-    // During an election, new clients may wait as long as connected ones: other members have no leader
-    // either.
+    // Accept new clients during an election, for as long as connected clients are kept. The other members
+    // have no leader either.
     takesClients: () =>
       this.isServing ||
       (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),
@@ -426,13 +439,13 @@ export class CoordinatorMember {
     return ensemble
   }
 
-  // What others may look at, and must not change.
+  // Read-only access to the state.
 
   get raft(): Raft {
     return this.#raftHost.raft
   }
 
-  /** A snapshot from the leader replaces this object. */
+  /** The znode tree. Do not keep a reference: a snapshot from the leader replaces this object. */
   get tree(): ZnodeTree {
     return this.#machine.tree
   }
@@ -449,7 +462,7 @@ export class CoordinatorMember {
     return this.#leader === this.#self
   }
 
-  /** Clients can get sessions here. */
+  /** Whether clients can open sessions at this member. */
   get isServing(): boolean {
     return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
   }
@@ -471,9 +484,9 @@ export class CoordinatorMember {
     return statusIn(this.#view)
   }
 
-  // The end.
+  // Shutdown.
 
-  /** This member is no longer reliable, so it says nothing more. The process stays up to tell why. */
+  /** Stops this member after an error that makes it unreliable. The process stays up to report the error. */
   fail(error: Error): void {
     if (this.#failure !== null || this.#stopped) return
     this.#failure = error
@@ -482,7 +495,10 @@ export class CoordinatorMember {
     this.#ports.onFailure(error)
   }
 
-  /** A leader lets another member take over. `done` is called when that leads, or after a second. */
+  /**
+   * If this member leads, transfers the leadership. `done` is called when it no longer leads, or after one
+   * second.
+   */
   handOver(done: () => void): void {
     handOver(this.#raftHost, this.#ports.timers, done)
     this.#touched()

@@ -1,21 +1,27 @@
 /**
- * Looks a msgpack payload over before it is unpacked. The unpacker makes room for as many items as a header
- * claims, and follows arrays within arrays by recursion: a few bytes from anybody would cost gigabytes or the
- * stack.
+ * Checks the structure of a msgpack payload before it is unpacked. The unpacker allocates as many items as a
+ * header claims, and recurses into nested arrays. Without this check, an untrusted payload could exhaust the
+ * memory or the stack.
  */
 import { FrameError } from '../../protocol/frame.ts'
 import { PAYLOAD_ITEMS_MAX } from '../../protocol/limits.ts'
 
-/** Payloads have arrays of messages, of fields, of entries, of their parts: four, and one to spare. */
+/**
+ * Maximum nesting of arrays. Our payloads need four levels (messages, fields, entries and their parts), and
+ * we allow one more.
+ */
 const DEPTH_MAX = 5
 
-/** Number of bytes behind the first byte of a value that is no array, or number of the bytes that tell it. */
+/**
+ * The size of a non-array value after its first byte: a fixed number of bytes, or the size of its length
+ * prefix.
+ */
 type Rest = { readonly bytes: number } | { readonly lengthBytes: number }
 
 const NONE: Rest = { bytes: 0 }
 /**
- * The values that coordinators send, by first byte: numbers, texts, bytes, flags and null. There are no maps
- * and no extensions.
+ * The msgpack types that coordinators send, by first byte: numbers, strings, bytes, booleans and null. Maps
+ * and extensions are not allowed.
  */
 const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
   ...[0xc0, 0xc2, 0xc3].map((byte): [number, Rest] => [byte, NONE]),
@@ -26,8 +32,8 @@ const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
 ])
 
 /**
- * @throws {FrameError} it is not exactly one value of a kind that coordinators send, or its arrays claim more
- * than is there.
+ * @throws {FrameError} unless the payload is exactly one value of the allowed types, with all the items that
+ * its arrays claim.
  */
 export function checkShape(payload: Uint8Array): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
@@ -46,7 +52,7 @@ export function checkShape(payload: Uint8Array): void {
     const first = lengthAt(1)
     const count = arrayLength(first, lengthAt)
     if (count === null) {
-      const bytes = skipped(first, lengthAt) // moves `at` itself
+      const bytes = skipped(first, lengthAt) // also advances `at` past a length prefix
       at += bytes
     } else {
       items += count
@@ -59,7 +65,7 @@ export function checkShape(payload: Uint8Array): void {
   if (at !== payload.length) throw new FrameError('a payload has bytes after its end')
 }
 
-/** Null: the value is no array. */
+/** Returns the length of an array, or null if the value is not an array. */
 function arrayLength(first: number, lengthAt: (bytes: number) => number): number | null {
   if (first >= 0x90 && first <= 0x9f) return first & 0x0f
   if (first === 0xdc) return lengthAt(2)

@@ -1,10 +1,10 @@
 /**
- * Makes what one coordinator holds the beginning of a new ensemble, whose only member it is: for an operator
- * who has lost a majority for good. The process must be stopped.
+ * Turns the data of one coordinator into a new ensemble with that coordinator as its only member. An operator
+ * uses this after a majority is permanently lost. The coordinator must be stopped.
  *
- * All of its log is taken for committed, because any of it may have been. What only the lost members held is
- * lost. The ensemble gets another id and another secret: a lost member that comes back is not heard, and no
- * session goes on at both.
+ * Its whole log is treated as committed, because any entry may have been. Entries that only the lost members
+ * had are lost. The ensemble gets a new id and secret, so a lost member that returns is ignored, and no
+ * session is valid in both ensembles.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,25 +22,25 @@ import { StateMachine } from './state-machine.ts'
 
 /** The tree of a stopped coordinator. */
 export interface StoppedTree {
-  /** Null: there is no such znode, or it has no data. */
+  /** Returns a znode's data, or null if the znode does not exist or has no data. */
   read(path: string): string | null
   childrenOf(path: string): readonly string[]
-  /** Creates the znode where it is missing, with the access list of its parent. */
+  /** Writes a znode. A missing znode is created with its parent's ACL. */
   write(path: string, data: string): void
 }
 
 interface NewEnsemble {
   readonly member: MemberRow
-  /** The other members of the old ensemble. They are no longer heard. */
+  /** The other members of the old ensemble. Their messages are ignored from now on. */
   readonly left: readonly string[]
   readonly znodes: number
 }
 
 /**
- * @param options.revise - may change the tree before anything is written. What it throws leaves the directory
- * as it was.
- * @throws the directory is in use, or holds no coordinator's data of that id; and what opening its log and
- * snapshots throws.
+ * @param options.revise - may change the tree before anything is written. If it throws, the directory is left
+ * unchanged.
+ * @throws if the directory is in use or holds no data of this coordinator, or if its log or snapshots cannot
+ * be opened.
  */
 export async function foundNewEnsemble(options: {
   readonly id: string
@@ -82,7 +82,8 @@ export async function foundNewEnsemble(options: {
       state.machine.refound(ensemble)
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
-      // A crash before the end leaves a directory that no process starts with: this command can be repeated.
+      // After a crash from here on, no process will start with this directory. The operator can then repeat
+      // this command.
       storage.persist({ write: asWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
       storage.installed(asWriteId(2), meta)
       await wal.flush()
@@ -99,7 +100,7 @@ export async function foundNewEnsemble(options: {
   }
 }
 
-/** The state after the last entry. It goes on without an ensemble. */
+/** The state machine of a stopped coordinator. Entries are applied to it directly, without Raft. */
 class StoppedState {
   readonly machine = new StateMachine()
   readonly #member: number
@@ -115,7 +116,7 @@ class StoppedState {
     return this.machine.apply({ index, term: asTerm(this.#term), command })
   }
 
-  /** Changes belong to a session, as everywhere, and the session ends with them. */
+  /** Runs `work` in a temporary session, because every change of the tree needs a session. */
   async edit(work: (tree: StoppedTree) => Promise<void>): Promise<void> {
     const { machine } = this
     const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }

@@ -7,7 +7,7 @@ import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
 
-/** One member of the ensemble, as every member is told of it. */
+/** One member of the ensemble, as listed in every member's options. */
 export interface EnsembleMember {
   /**
    * The id ends in the member's number, from 1 to 127: `coordinator-1`. Session ids and connections carry the
@@ -23,13 +23,13 @@ export interface EnsembleMember {
 export interface MemberSettings {
   readonly id: string
   /**
-   * All members, this one included. Every member gets the same list. It counts until the ensemble has written
-   * down its members, soon after its founding.
+   * All members, including this one. Every member gets the same list. It is used only until the new ensemble
+   * has stored its members in the log.
    */
   readonly members: readonly Pick<EnsembleMember, 'id'>[]
   /**
-   * True: the member joins an existing ensemble. It waits until the ensemble adds it, and `members` need to
-   * name only itself. Default: false.
+   * Whether this member joins an existing ensemble. It then waits until the ensemble adds it, and `members`
+   * needs to list only this member. Default: false.
    */
   readonly joins?: boolean
   /** Length of a Raft tick: elections begin after 10 to 20 of them. Default: 50. */
@@ -39,7 +39,9 @@ export interface MemberSettings {
   readonly zookeeperTickMs?: number
   /** The shortest session timeout that a client is granted. Default: 2 ZooKeeper ticks. */
   readonly minSessionTimeoutMs?: number
-  /** The longest one. Default: 20 ZooKeeper ticks, and at least 40,000. */
+  /**
+   * The longest session timeout that a client is granted. Default: 20 ZooKeeper ticks, and at least 40,000.
+   */
   readonly maxSessionTimeoutMs?: number
   /**
    * A snapshot is taken after this many entries, or this many bytes of commands. Default: 25,000 and 64 MiB.
@@ -47,42 +49,44 @@ export interface MemberSettings {
   readonly snapshotEntries?: number
   readonly snapshotBytes?: number
   /**
-   * ZooKeeper's `maxClientCnxns`: connections of one address; further ones are closed at once. 0: any number.
-   * Default: 60.
+   * ZooKeeper's `maxClientCnxns`: the maximum number of connections per address. Further ones are closed at
+   * once. 0 means no limit. Default: 60.
    */
   readonly maxClientConnections?: number
   /**
-   * ZooKeeper's `jute.maxbuffer`: bytes of one packet; a longer one ends its connection. At most
-   * `PACKET_BYTES_MOST`. Default: 1,048,575.
+   * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
+   * most `PACKET_BYTES_MOST`. Default: 1,048,575.
    */
   readonly packetBytesMax?: number
   /** ZooKeeper's `4lw.commands.whitelist`; `*` is all of them. Default: `srvr`, `isro` and `envi`. */
   readonly fourLetterWords?: readonly string[]
-  /** ZooKeeper's `superDigest`: `user:digest` of an administrator whom no ACL stops. Default: nobody. */
+  /**
+   * ZooKeeper's `superDigest`: the `user:digest` of an administrator who bypasses all ACLs. Default: none.
+   */
   readonly superDigest?: string
   /**
-   * Identities that only the cluster's processes and its operators can show. A connection that shows one is
-   * an administrator: no ACL stops it, and `maxClientConnections` does not count it. Default: nobody can.
+   * Identities that only the cluster's processes and its operators can authenticate with. Such a connection
+   * bypasses all ACLs, and does not count towards `maxClientConnections`. Default: none.
    */
   readonly trusted?: readonly Id[]
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
   readonly extendedTypesEnabled?: boolean
   /**
-   * ZooKeeper's `znode.container.checkIntervalMs`: how often the leader looks for containers and TTL znodes
-   * whose time has come. Default: 60,000.
+   * ZooKeeper's `znode.container.checkIntervalMs`: how often the leader looks for expired containers and TTL
+   * znodes. Default: 60,000.
    */
   readonly containerCheckMs?: number
   /** A `reconfig` is given up if its new members have not caught up within this time. Default: 30,000. */
   readonly reconfigPatienceMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number
-  /** Number of sessions beyond which unauthenticated clients get no further ones. Default: 200,000. */
+  /** With this many sessions, only `trusted` clients can open more. Default: 200,000. */
   readonly sessionsMax?: number
   /** Memory that the znodes may take. Beyond it, only the cluster can add to the tree. Default: 512 MiB. */
   readonly treeBytesMax?: number
   /**
-   * Memory that the connections of all clients may take together, for unfinished requests and unread replies.
-   * Beyond it, the connection that holds most is closed. Default: 256 MiB.
+   * Buffer memory of all client connections together, for incomplete requests and unsent replies. Beyond it,
+   * the connection with the largest buffers is closed. Default: 256 MiB.
    */
   readonly heldBytesMax?: number
 }
@@ -107,19 +111,22 @@ export interface CoordinatorOptions extends MemberSettings {
   readonly clusterName: string
   /** Opened by the caller, who also closes it after `stop`. */
   readonly data: DataDirectory
-  /** Default: the host and port of this member in `members`. Port 0 takes a free one. */
+  /**
+   * The address to listen on for clients. Default: this member's host and port in `members`. Port 0 picks a
+   * free port.
+   */
   readonly clientListen?: Address
   readonly peerListen?: Address
   /** `tcp`, or `nats://host:port`. Default: `tcp`. */
   readonly transport?: string
   /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */
   readonly tls?: NodeTls | null
-  /** The proof that both sides give at the peer port. Default: nothing. */
+  /** How both sides authenticate at the peer port. Default: no authentication. */
   readonly proof?: LinkProof
   readonly logger: Logger
   /**
-   * Default: `sync`. Anything else may lose acknowledged writes, or elect two leaders in one term, in a power
-   * cut.
+   * When the log is synced. Default: `sync`. With any other policy, a power cut may lose acknowledged writes
+   * or lead to two leaders in one term.
    */
   readonly fsync?: FsyncPolicy
   /**
@@ -131,7 +138,10 @@ export interface CoordinatorOptions extends MemberSettings {
 
 const NUMBER = /-(\d{1,3})$/
 
-/** The number at the end of a member's id. @throws {RangeError} there is none from 1 to 127. */
+/**
+ * Returns the number at the end of a member's id.
+ * @throws {RangeError} if the id does not end in a number from 1 to 127.
+ */
 export function memberNumberOf(id: string): number {
   const number = Number(NUMBER.exec(id)?.[1] ?? 0)
   if (number < 1 || number > 127)
@@ -141,7 +151,10 @@ export function memberNumberOf(id: string): number {
   return number
 }
 
-/** This member's row of the list. @throws {RangeError} it is not in the list, or a number is used twice. */
+/**
+ * Returns this member's entry in `members`.
+ * @throws {RangeError} if it is not in the list, or a member number is used twice.
+ */
 export function ownMember<Row extends Pick<EnsembleMember, 'id'>>({
   id,
   members,

@@ -1,6 +1,6 @@
 /**
- * Collects what an iteration has to say to each peer: one payload when the iteration ends, or more where it
- * would get too long.
+ * Batches the messages to each peer. Each peer gets one payload at the end of an iteration, or several if one
+ * would be too large.
  */
 
 import type { Transport } from '../../protocol/transport.ts'
@@ -9,7 +9,10 @@ import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
 import { encodePayload, type PeerMessage, toWireArray } from './peer-messages.ts'
 
-/** Far below what the transport refuses, even with one largest message more. */
+/**
+ * A batch is sent when it reaches this size. Even with one more maximum-size message, it stays far below the
+ * transport's limit.
+ */
 const PAYLOAD_BYTES = 4 * 1024 * 1024
 
 interface Batch {

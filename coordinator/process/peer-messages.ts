@@ -11,12 +11,15 @@ export type PeerMessage =
    * whether the command took effect.
    */
   | { readonly type: 'forward'; readonly command: Uint8Array }
-  /** The answer to a `forward` that was not proposed, for this connection of the receiver. */
+  /**
+   * Reports that a `forward` was not proposed. `connection` is the receiver's client connection that sent the
+   * command.
+   */
   | { readonly type: 'rejected'; readonly connection: number }
-  /** Tells the leader which sessions were heard since the last such message. */
+  /** Tells the leader which sessions were active since the last such message. */
   | { readonly type: 'heard'; readonly sessions: readonly bigint[] }
 
-/** The codes of Raft's own messages are below these. */
+/** Message codes. Raft's own messages have lower codes. */
 const CODES = { forward: 100, rejected: 101, heard: 102 } as const
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
@@ -37,7 +40,10 @@ export function toWireArray(message: PeerMessage): unknown[] {
 
 /** The messages of one iteration for one peer. */
 export interface PeerPayload {
-  /** Empty: the member has not learnt it yet. A member of another ensemble must be ignored entirely. */
+  /**
+   * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be
+   * ignored.
+   */
   readonly ensembleId: string
   readonly messages: readonly PeerMessage[]
 }
@@ -47,7 +53,8 @@ export const encodePayload = (ensembleId: string, arrays: readonly (readonly unk
 
 /** @throws {FrameError} not a payload of a coordinator. */
 export function decodePayload(payload: Uint8Array): PeerPayload {
-  // msgpackr copies bytes in the class of their source, and the code behind this expects plain bytes.
+  // Use a plain Uint8Array. msgpackr returns bytes in the class of its input, and the callers do not expect a
+  // Buffer.
   const source = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
   checkShape(source)
   let arrays: unknown

@@ -1,4 +1,4 @@
-/** The facts about the process and its machine that the four-letter words tell. */
+/** The facts about the process and its machine that the four-letter words report. */
 
 import fs from 'node:fs'
 import os from 'node:os'
@@ -35,7 +35,7 @@ export function processFactsOf(options: CoordinatorOptions, clientPort: () => nu
   }
 }
 
-/** Open and possible file descriptors, as Linux reports them. */
+/** The number of open file descriptors and their limit, as Linux reports them. */
 function fileDescriptors(): { readonly open: number; readonly max: number } | null {
   const open = namesIn('/proc/self/fd').length
   if (open === 0) return null
@@ -71,7 +71,10 @@ function configurationOf(options: CoordinatorOptions, clientPort: number): Pairs
 
 const megabytes = (bytes: number) => Math.round(bytes / (1024 * 1024))
 
-/** Size of the files of a flat directory. A file that is deleted meanwhile counts nothing. */
+/**
+ * Total size of the files in a directory, without subdirectories. A file that is deleted meanwhile counts as
+ * 0.
+ */
 function bytesIn(directory: string): number {
   let bytes = 0
   for (const name of namesIn(directory)) {

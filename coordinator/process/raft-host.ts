@@ -1,7 +1,4 @@
-/**
- * The Raft core at work: the host feeds it events, and does what its outbox says, in the order in which it
- * must be done.
- */
+/** Runs the Raft core: feeds it events, and carries out its effects in the required order. */
 
 import { asError } from '../../runtime/as-error.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
@@ -25,35 +22,41 @@ import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { WaitingMessages } from './waiting-messages.ts'
 
-/** Snapshots on the disk. An error from here means that the disk cannot be trusted. */
+/** The snapshots on disk. An error from these methods means that the disk cannot be trusted. */
 export interface SnapshotStore {
   /** The newest snapshot; zeros if there is none. */
   readonly newest: SnapshotMeta
-  /** Bytes of the snapshot of `meta` if that still exists, else of the newest one from its start. */
+  /**
+   * Reads a chunk of the snapshot `meta`. If that snapshot no longer exists, reads the first chunk of the
+   * newest one.
+   */
   read(wanted: {
     readonly meta: SnapshotMeta | null
     readonly offset: number
     readonly bytesMax: number
   }): SnapshotPart | null
-  /** Keeps a part of a leader's snapshot; offset 0 begins a new one. */
+  /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
   stage(part: SnapshotPart): void
-  /** All parts are there. They are durable when this returns. @returns the state machine's bytes. */
+  /**
+   * Completes the received snapshot, and makes it durable before returning. Returns the state machine's
+   * bytes.
+   */
   finishStaged(meta: SnapshotMeta): Uint8Array
 }
 
-/** The user of the host. It may call nothing of the host from inside these methods. */
+/** Callbacks from the host to its owner. They must not call the host synchronously. */
 export interface RaftUser {
-  /** The user sends the message at the end of an iteration. */
+  /** Queues a message. The owner sends it at the end of the iteration. */
   send(to: MemberId, message: RaftMessage): void
   commit(entries: readonly LogEntry[]): void
   /** A leader's snapshot replaces the state. */
   restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
-  /** The leader, which is this member, has given the proposal an index in its log. */
+  /** This member is the leader, and has appended the proposal to its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   rejected(id: ProposalId, reason: RejectReason): void
   /** Everything that was committed when this read was asked for has been given to `commit`. */
   readReady(id: ReadId): void
-  /** No leader has confirmed the read. It may be asked for again at the next tick. */
+  /** No leader has confirmed the read. It may be retried at the next tick. */
   readRefused(id: ReadId): void
   roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
   /** The host has work for the end of the iteration. */
@@ -65,7 +68,7 @@ export interface RaftUser {
 interface RaftHostOptions {
   readonly self: MemberId
   readonly voters: readonly MemberId[]
-  /** The configuration that the snapshot brings. */
+  /** The configuration stored with the snapshot. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
   readonly hardState: HardState
@@ -76,7 +79,7 @@ interface RaftHostOptions {
   readonly user: RaftUser
 }
 
-/** No proposal of a client has this id. */
+/** The proposal id for membership changes. No client's proposal has this id. */
 const NOBODYS_PROPOSAL = asProposalId(-1)
 
 export class RaftHost implements RaftOutbox {
@@ -85,12 +88,12 @@ export class RaftHost implements RaftOutbox {
   readonly #snapshots: SnapshotStore
   readonly #user: RaftUser
   readonly #messages: WaitingMessages
-  /** Chunks that followers need. They are read when the iteration ends. */
+  /** Snapshot chunks that followers need. They are read at the end of the iteration. */
   #snapshotReads: {
     readonly to: MemberId
     readonly part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
   }[] = []
-  /** Reads to ask for when the iteration ends. */
+  /** Reads to pass to the core at the end of the iteration. */
   #reads: ReadId[] = []
   #stopped = false
 
@@ -127,14 +130,14 @@ export class RaftHost implements RaftOutbox {
     if (commands.length > 0) this.step({ type: 'propose', commands })
   }
 
-  /** Asks the leader for these members. Whether that comes about shows in `raft.memberships`. */
+  /** Proposes a new list of members. Check `raft.memberships` to see whether it was accepted. */
   changeMembership(members: readonly MemberRow[]): void {
     this.step({ type: 'change-membership', id: NOBODYS_PROPOSAL, members })
   }
 
   /**
-   * Asks for a linearizable read, which `readReady` or `readRefused` answers. Reads of one iteration share
-   * one request.
+   * Requests a linearizable read, which `readReady` or `readRefused` answers. The reads of one iteration are
+   * batched.
    */
   askRead(id: ReadId): void {
     this.#reads.push(id)
@@ -148,7 +151,7 @@ export class RaftHost implements RaftOutbox {
     this.#user.touched()
   }
 
-  /** Does what the iteration has left for its end. */
+  /** Runs the reads and the snapshot reads that were deferred to the end of the iteration. */
   endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {
@@ -207,8 +210,8 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * After a failure the core may count on data that is not there. But nothing that it promises is ever
-   * reported durable.
+   * Runs a disk operation, and stops the host if it fails. The core may then rely on data that was not
+   * stored. That is safe, because no further write is reported as durable.
    */
   #trying<Result>(access: () => Result | null): Result | null {
     if (this.#stopped) return null
@@ -221,7 +224,7 @@ export class RaftHost implements RaftOutbox {
     }
   }
 
-  /** The state machine's own snapshot is on the disk. */
+  /** Compacts the log, after this member's own snapshot has become durable. */
   onCompacted(meta: SnapshotMeta): void {
     if (this.#stopped) return
     this.#storage.compacted(meta)

@@ -1,6 +1,6 @@
 /**
- * Records of the coordinator's log on disk. A restart reads them in order: each says what has become of the
- * hard state or of the Raft log since the one before it.
+ * The records of the coordinator's write-ahead log. Each record is one change of the hard state or of the
+ * Raft log. A restart replays them in order.
  */
 
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
@@ -15,7 +15,7 @@ export type RaftRecord =
   | { readonly type: 'truncate'; readonly from: LogIndex }
   /** A snapshot from the leader has replaced the whole log. */
   | { readonly type: 'installed'; readonly meta: SnapshotMeta }
-  /** This member's own snapshot stands for everything up to its index. */
+  /** This member's own snapshot covers all entries up to its index. */
   | { readonly type: 'compacted'; readonly meta: SnapshotMeta }
 
 export const RECORD_TYPES = {
@@ -47,7 +47,7 @@ export function encodeRecordPayload(record: RaftRecord): Uint8Array {
   }
 }
 
-/** @returns null where the bytes are no such record. */
+/** Decodes a record, or returns null if the bytes are not a valid record. */
 export function decodeRecord(type: number, payload: Uint8Array): RaftRecord | null {
   if (payload.length < NUMBERS_BYTES) return null
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)

@@ -1,4 +1,6 @@
-/** Keeps what a member must not forget (Raft, Figure 2): term, vote and log, in one write-ahead log. */
+/**
+ * Stores a member's persistent Raft state (Raft, Figure 2) in one write-ahead log: term, vote and entries.
+ */
 
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
@@ -11,7 +13,9 @@ import { decodeRecord, encodeRecordPayload, type RaftRecord, RECORD_TYPES } from
 /** The write-ahead log, as the storage uses it. Positions are consecutive. */
 export interface RecordLog {
   readonly lastPosition: number
-  /** @returns the record's position. Never durable before this returns. */
+  /**
+   * Appends a record and returns its position. The record becomes durable only after this call has returned.
+   */
   append(type: number, payload: Uint8Array): number
   /** Records below this position are no longer needed. */
   dropBefore(position: number): void
@@ -50,13 +54,13 @@ export class RaftStorage {
   }
 
   /**
-   * Reads what the log holds, and takes it over for writing.
+   * Replays the write-ahead log, and returns a storage that appends to it.
    *
-   * @param options.where - names the log where it is corrupt.
-   * @param options.records - all that the log holds, in order.
-   * @param options.snapshot - the newest snapshot that is there, to check the log against.
-   * @throws {WalCorruptError} a log that does not go on where the snapshot ends; and whatever `records`
-   * throws.
+   * @param options.where - the log's name, for error messages.
+   * @param options.records - all records of the log, in order.
+   * @param options.snapshot - the newest snapshot on disk, which the log is checked against.
+   * @throws {WalCorruptError} if there is a gap between the snapshot and the log. Also throws any error of
+   * `records`.
    */
   static recover(options: {
     readonly log: RecordLog
@@ -115,7 +119,7 @@ export class RaftStorage {
     return new WalCorruptError(this.#where, position, what)
   }
 
-  /** One record of the core: hard state, truncation, entries, in this order. */
+  /** Writes one record of the core: the hard state, the truncation and the entries, in this order. */
   persist({ write, hardState, truncateFrom, entries = [] }: PersistRecord): void {
     if (hardState !== undefined) {
       this.#hardState = hardState
@@ -134,7 +138,7 @@ export class RaftStorage {
     this.#writes.push({ write, position: this.#log.lastPosition })
   }
 
-  /** The leader's snapshot, which is on the disk already, has replaced the log. */
+  /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
   installed(write: WriteId, meta: SnapshotMeta): void {
     this.#marks = []
     this.#append({ type: 'installed', meta })
@@ -142,16 +146,16 @@ export class RaftStorage {
     this.#dropUpTo(meta)
   }
 
-  /** This member's own snapshot, which is on the disk already, stands for the log up to its index. */
+  /** Records that this member's own snapshot, which is already on disk, covers the log up to its index. */
   compacted(meta: SnapshotMeta): void {
     this.#append({ type: 'compacted', meta })
     this.#dropUpTo(meta)
   }
 
   /**
-   * Writes the hard state again, because its old record may be dropped. Nothing is dropped before the new one
-   * is durable. By then every earlier truncation is durable, too: otherwise truncated entries would follow
-   * the snapshot after a restart.
+   * Schedules the deletion of old records. The hard state is written again, because its last record may be
+   * among them. Nothing is deleted until the new record is durable. By then every earlier truncation is
+   * durable too; otherwise a restart could find truncated entries after the snapshot.
    */
   #dropUpTo({ lastIndex }: SnapshotMeta): void {
     const afterPosition = this.#append({ type: 'hard-state', hardState: this.#hardState })
@@ -169,8 +173,7 @@ export class RaftStorage {
   }
 
   /**
-   * Every record up to this position would survive a power cut. Calls `report` with the newest write among
-   * them.
+   * Called when all records up to this position are durable. Calls `report` with the newest write among them.
    */
   onDurable(position: number, report: (write: WriteId) => void): void {
     let count = 0

@@ -13,17 +13,17 @@ interface RaftWalOptions {
    */
   readonly onDurable: (write: WriteId) => void
   readonly onFailure: (error: Error) => void
-  /** Is told how long each fdatasync took. */
+  /** Receives the duration of each fdatasync. */
   readonly syncTimes?: { add(ms: number): void }
 }
 
 /**
  * Opens a member's Raft storage on files and reads what it holds.
  *
- * @param newestSnapshot - the newest snapshot file that is there, to check the log against.
+ * @param newestSnapshot - the newest snapshot file on disk, to check the log against.
  * @returns the storage, and the log beneath it, for the caller to close.
- * @throws {WalCorruptError} damage, or a log that does not go on where the snapshot ends.
- * @throws {WalForeignError} another member's log.
+ * @throws {WalCorruptError} if the log is corrupt, or there is a gap between the snapshot and the log.
+ * @throws {WalForeignError} if the log belongs to another member.
  */
 export function openRaftWal(
   options: RaftWalOptions,

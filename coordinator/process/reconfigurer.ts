@@ -1,7 +1,7 @@
 /**
- * Leads the ensemble from its present members to those that a `reconfig` wants. New members join as learners,
- * each gets its vote once it has caught up, and only then do others lose theirs: one voter at a time (Raft
- * thesis §4.2).
+ * Changes the ensemble from its current members to those that a `reconfig` requests, one voter at a time
+ * (Raft thesis §4.2). New members join as learners, and each becomes a voter once it has caught up. Only then
+ * are old voters removed.
  */
 import type { LogIndex, MemberId } from '../raft/ids.ts'
 import type { MemberRow, Membership } from '../raft/membership.ts'
@@ -12,25 +12,25 @@ import { memberRowOf, withElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
   | { readonly type: 'change'; readonly members: readonly MemberRow[] }
-  /** The wanted members cannot be had. */
+  /** Abort the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
 
 /**
- * A learner keeps pace with the log if it takes in, within this time, everything that the log held at the
- * beginning.
+ * A learner has caught up if it receives, within this time, all entries that the log had at the start of that
+ * time.
  */
 const ROUND_MS = 500
 
 export class Reconfigurer {
   /**
-   * A change that takes longer is given up: a member does not catch up, or one cannot go because the rest
-   * could not go on.
+   * A change is aborted after this time. That happens if a new member does not catch up, or if too few voters
+   * would be reachable after a removal.
    */
   readonly #patienceMs: number
   #wanted: string | null = null
   #sinceMs = 0
   #abandoned = false
-  /** The voter that is to go, and the heartbeat round in which that was decided. */
+  /** The voter that is to be removed next, and the heartbeat round in which that was decided. */
   #retires: { readonly id: MemberId; readonly term: number; readonly round: number } | null = null
   /** The newest configuration whose addresses need no correction. */
   #proper: Membership | null = null
@@ -63,7 +63,10 @@ export class Reconfigurer {
     return step
   }
 
-  /** Corrects addresses through the log, so that all members show the same, whatever their versions. */
+  /**
+   * Corrects old election ports through the log, so that all members report the same addresses, whichever
+   * release they run.
+   */
   #correction(current: Membership): ReconfigStep | null {
     if (current === this.#proper) return null
     const members = withElectionPorts(current.members)
@@ -88,8 +91,8 @@ export class Reconfigurer {
   }
 
   /**
-   * Takes the vote of one member, the leader last. Most of those who stay must have answered since that was
-   * decided.
+   * Removes one voter; the leader is removed last. A majority of the remaining voters must have replied since
+   * the removal was decided.
    */
   #retirement(
     raft: Raft,
@@ -106,7 +109,7 @@ export class Reconfigurer {
     const voters = raft.voters.filter((id) => id !== out.id)
     const there = voters.filter((id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round)
     if (there.length * 2 <= voters.length)
-      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // they could not go on
+      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // no live majority would remain
     this.#retires = null
     const wanted = goal.find(({ id }) => id === out.id)
     const others = now.filter(({ id }) => id !== out.id)
@@ -128,8 +131,8 @@ const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader
   newestOf(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**
- * Adds new members without a vote, takes over new addresses, and drops learners that are not wanted. Votes
- * stay as they are.
+ * Adds new members as learners, updates addresses, and drops unwanted learners. The set of voters does not
+ * change.
  */
 function withLearners(now: readonly MemberRow[], goal: readonly MemberRow[]): readonly MemberRow[] {
   const kept = now.filter(({ id, voter }) => voter || goal.some((row) => row.id === id))

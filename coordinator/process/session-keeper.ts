@@ -1,6 +1,6 @@
 /**
- * Decides at the leader that a session is over, from what every member tells it of the sessions that are
- * alive. Times come from this process's monotonic clock.
+ * Runs at the leader, and decides when a session expires. All members report their active sessions to it.
+ * Times come from this process's monotonic clock.
  */
 import type { ApplyResult } from '../znodes/apply.ts'
 import type { Command } from '../znodes/command.ts'
@@ -8,10 +8,10 @@ import { SessionClock } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
 /**
- * A leader that stood still for this long cannot tell a silent session from its own deafness. That time does
- * not count for any session, and each session gets as much again, because messages may still lie unread.
- * Sessions do not start anew: otherwise, on a machine that stalls every half minute, sessions of 40 s would
- * never end.
+ * If the leader was stalled for this long, it cannot tell whether a session was silent or the leader itself
+ * missed its messages. So every deadline is extended by twice the stall: once for the stall, and once for
+ * messages that are still unread. Timeouts are not restarted, because then 40 s sessions would never expire
+ * on a machine that stalls every 30 s.
  */
 const STALL_MS = 500
 
@@ -46,10 +46,7 @@ export class SessionKeeper {
     for (const session of closed) this.#clock.close(session)
   }
 
-  /**
-   * Returns the sessions whose end is to be proposed now. Call it often, and after the sockets have been
-   * read.
-   */
+  /** Returns the sessions that should be expired now. Call it often, and after the sockets have been read. */
   expired(nowMs: number): readonly bigint[] {
     if (!this.#leads) return []
     const stoodMs = nowMs - this.#lookedMs

@@ -1,6 +1,6 @@
-// Snapshots on disk, one file each: header, then the state machine's bytes. A file gets its name only once it
-// is whole and on the disk. The same bytes travel to a follower that needs them, header included, and are
-// verified there like a file of its own.
+// Snapshots on disk, one per file: a header, then the state machine's bytes. A file gets its final name only
+// when it is complete and durable. A follower that needs a snapshot receives the same bytes, header included,
+// and verifies them like its own files.
 import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -16,14 +16,14 @@ const FORMAT = 1
 const SUM_BYTES = 32
 const HEADER_BYTES = 36 + SUM_BYTES
 /**
- * Number of files that are kept: the newest one, and the one before it, which may be on its way to a
- * follower.
+ * Number of snapshot files that are kept: the newest one, and the previous one, which a follower may still be
+ * receiving.
  */
 const KEPT = 2
 const NAME = /^(\d{16})-(\d+)\.snapshot$/
 const STAGED = 'incoming.tmp'
 
-/** A snapshot file is not what was written. */
+/** A snapshot file is corrupt. */
 export class SnapshotCorruptError extends Error {
   constructor(file: string, what: string) {
     super(
@@ -43,7 +43,7 @@ export interface StoredSnapshot {
 export class SnapshotFiles {
   readonly #directory: string
   #newest: SnapshotMeta = EMPTY_SNAPSHOT
-  /** The snapshot that a leader is sending. */
+  /** The temporary file for a snapshot that is being received from the leader. */
   #staged: { readonly fd: number; bytes: number } | null = null
 
   constructor(directory: string) {
@@ -56,7 +56,10 @@ export class SnapshotFiles {
     return this.#newest
   }
 
-  /** The newest snapshot. What a crash left half-written is removed. @throws {SnapshotCorruptError} */
+  /**
+   * Loads the newest snapshot, and deletes half-written files that a crash has left.
+   * @throws {SnapshotCorruptError}
+   */
   load(): StoredSnapshot | null {
     for (const name of fs.readdirSync(this.#directory)) {
       if (name.endsWith('.tmp')) fs.unlinkSync(join(this.#directory, name))
@@ -68,7 +71,10 @@ export class SnapshotFiles {
     return { meta: newest, payload }
   }
 
-  /** Writes a snapshot; resolves once it would survive a power cut. The parts belong to it until then. */
+  /**
+   * Writes a snapshot, and resolves once it would survive a power cut. The caller must not modify the parts
+   * until then.
+   */
   async write(meta: SnapshotMeta, parts: readonly Uint8Array[]): Promise<void> {
     const temporary = `${this.#file(meta)}.tmp`
     const file = await fs.promises.open(temporary, 'w')
@@ -76,7 +82,7 @@ export class SnapshotFiles {
       const header = headerOf(meta, bytesIn(parts))
       const hash = beginSum(header)
       let position = HEADER_BYTES
-      // The parts are hashed one by one, so that nobody waits for the whole.
+      // Hash the parts one by one, so that hashing does not block the event loop for long.
       for (const part of parts) {
         hash.update(part)
         await file.write(part, 0, part.length, position)
@@ -99,8 +105,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Bytes for a follower: of the snapshot that it is getting, if that still exists, else of the newest one
-   * from its start.
+   * Reads a chunk for a follower. If the snapshot that it is receiving no longer exists, reads the first
+   * chunk of the newest one.
    */
   read(wanted: {
     readonly meta: SnapshotMeta | null
@@ -122,7 +128,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Takes bytes of a leader's snapshot. Each part is synced, so that the last one leaves little to do. */
+  /** Stores a chunk of the leader's snapshot. Each chunk is synced, so that the last sync is short. */
   stage({ offset, bytes }: SnapshotPart): void {
     if (offset === 0) {
       this.#dropStaged()
@@ -136,7 +142,10 @@ export class SnapshotFiles {
     staged.bytes += bytes.length
   }
 
-  /** All parts are there: makes them a snapshot like any other. @throws {SnapshotCorruptError} */
+  /**
+   * Verifies the received snapshot and gives it its final name.
+   * @throws {SnapshotCorruptError}
+   */
   finishStaged(meta: SnapshotMeta): Uint8Array {
     const file = join(this.#directory, STAGED)
     const payload = verify(file, fs.readFileSync(file), meta)
@@ -171,8 +180,8 @@ export class SnapshotFiles {
 }
 
 /**
- * header  magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) sha256 of the header so far
- * and the payload(32)
+ * Builds the header: magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) checksum(32). The
+ * checksum is the SHA-256 of the other header fields and the payload. The caller fills it in.
  */
 function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
@@ -197,7 +206,8 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   const version = bytes.readUInt32BE(8)
   const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
-    // With our own number in its place the checksum is right: then the number itself is damaged.
+    // If the checksum matches with our own format number, the format number is corrupt and the file is not
+    // from another release.
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
     header.writeUInt32BE(FORMAT, 8)
     if (

@@ -10,12 +10,12 @@ interface SnapshotTakerOptions {
   readonly settings: MemberSettings
   readonly ports: MemberPorts
   readonly machine: StateMachine
-  /** The snapshot would survive a power cut: the log may forget what it covers. */
+  /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
   readonly taken: (meta: SnapshotMeta) => void
   readonly failed: (error: Error) => void
 }
 
-/** Writes the state machine to the disk now and then, so that the log does not grow for ever (Raft §7). */
+/** Periodically writes a snapshot of the state machine, so that the log does not grow for ever (Raft §7). */
 export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions
   #isBusy = false
@@ -29,7 +29,7 @@ export class SnapshotTaker {
     this.#stopped = true
   }
 
-  /** Begins a snapshot if enough has come since the last one. */
+  /** Starts a snapshot if enough entries or bytes were applied since the last one. */
   takeIfDue(): void {
     const { machine, settings } = this.#options
     const { snapshotEntries = SNAPSHOT_ENTRIES, snapshotBytes = SNAPSHOT_BYTES } = settings
@@ -39,7 +39,7 @@ export class SnapshotTaker {
     this.#copySlice(machine.beginSnapshot(), [])
   }
 
-  /** Copies one slice in each iteration, so that clients of a large tree are served in between. */
+  /** Copies one slice per iteration, so that a large tree does not block the clients. */
   #copySlice(snapshot: StateSnapshot, parts: Uint8Array[]): void {
     if (this.#stopped) return
     const slice = snapshot.next()

@@ -1,6 +1,6 @@
 /**
- * The replicated state at this member: the znode tree, and what else the ensemble shares. Entries come in log
- * order.
+ * This member's copy of the replicated state: the znode tree, the members, and the ensemble's id and secret.
+ * Entries are applied in log order.
  */
 
 import { invariant } from '../../protocol/invariants.ts'
@@ -26,7 +26,8 @@ import { decodeFounding, type Ensemble } from './ensemble.ts'
 import { ensembleRowsOf } from './member-addresses.ts'
 
 /**
- * Stands for the entries that no client has sent: a leader's first entry, and the founding of the ensemble.
+ * The command used for entries that are not znode commands: a leader's no-op, the founding entry and
+ * configurations.
  */
 const NOTHING: Command = {
   timeWallMs: 0,
@@ -43,7 +44,7 @@ const HEADER = record('StateHeader', [
   ['ensembleId', 'ustring'],
   ['secret', 'buffer'],
 ])
-/** The second format adds who belongs to the ensemble, and what a `reconfig` under way wants. */
+/** The second format adds the ensemble's members, and the members that a running `reconfig` requests. */
 const FORMATS = { first: 1, members: 2 } as const
 const MEMBERS = record('Members', [
   ['index', 'long'],
@@ -54,8 +55,8 @@ const MEMBERS = record('Members', [
 export interface StateSnapshot {
   readonly meta: SnapshotMeta
   /**
-   * The next bytes, which take a few milliseconds. Null: there are no more. `void`: the state was replaced
-   * meanwhile.
+   * Returns the next slice, which takes a few milliseconds. Returns null at the end, and `'void'` if the
+   * state was replaced meanwhile.
    */
   next(): Uint8Array | null | 'void'
 }
@@ -74,7 +75,7 @@ export class StateMachine {
     return this.#tree
   }
 
-  /** `null` until the first leader's first entry has been applied. */
+  /** The ensemble's id and secret, or `null` until the founding entry has been applied. */
   get ensemble(): Ensemble | null {
     return this.#ensemble
   }
@@ -83,7 +84,7 @@ export class StateMachine {
     return this.#applied
   }
 
-  /** The members of the ensemble, as far as that is committed; null: nobody has written them down. */
+  /** The committed members of the ensemble, or null if the log has no configuration yet. */
   get membership(): Membership | null {
     return this.#membership
   }
@@ -93,7 +94,7 @@ export class StateMachine {
     return { entries: this.#entriesSince, bytes: this.#bytesSince }
   }
 
-  /** Applies one committed entry. Every entry has its zxid, also one that changes nothing. */
+  /** Applies one committed entry. Every entry advances the zxid, even if it changes nothing else. */
   apply({ index, term, command: bytes }: LogEntry): {
     readonly command: Command
     readonly result: ApplyResult
@@ -123,8 +124,8 @@ export class StateMachine {
 
   /**
    * Begins a snapshot of the present state. It is read in slices, and further entries may be applied in
-   * between. A snapshot that was begun earlier becomes void. The count of entries since the last snapshot
-   * starts anew.
+   * between. A snapshot that was begun earlier is cancelled. The count of entries since the last snapshot is
+   * reset.
    */
   beginSnapshot(): StateSnapshot {
     const walk = new SnapshotWalk(this.#tree)
@@ -148,7 +149,7 @@ export class StateMachine {
     }
   }
 
-  /** The length of the header, then everything that is no part of the tree. */
+  /** Encodes the header: its length, and then all state outside the tree. */
   #head(): Uint8Array {
     const header = new JuteWriter()
     writeRecord(header, HEADER, {
@@ -167,7 +168,10 @@ export class StateMachine {
     return bytes
   }
 
-  /** @throws {JuteError} the bytes are no state. */
+  /**
+   * Replaces the state with a snapshot.
+   * @throws {JuteError} if the snapshot cannot be decoded.
+   */
   restore({ meta, payload }: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void {
     const headerBytes = new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
     const reader = new JuteReader(payload.subarray(4, 4 + headerBytes))

@@ -1,6 +1,6 @@
 /**
- * What a coordinator says about itself at `/status`. This is the only description of it: readiness, metrics
- * and the live view all read this type.
+ * The status that a coordinator reports at `/status`. Readiness, metrics and the live view all use this one
+ * type.
  */
 import * as v from 'valibot'
 import type { Parsed } from '../../protocol/json.ts'
@@ -14,16 +14,16 @@ const text = v.string()
 export type MemberStatus = Parsed<typeof memberStatusSchema>
 const memberStatusSchema = v.object({
   member: text,
-  /** Why this member no longer takes part; `null` while it does. */
+  /** The error that has stopped this member, or `null` if it is running. */
   failure: v.nullable(text),
 
   // Raft.
   role: v.picklist(['leader', 'follower', 'candidate', 'pre-candidate', 'learner']),
   term: number,
   leader: v.nullable(text),
-  /** The vote in this term. */
+  /** The member that this member voted for in this term. */
   votedFor: v.nullable(text),
-  /** Leaders that this member has followed or been since it started. */
+  /** Number of leaders that this member has seen since it started, including itself. */
   elections: number,
   /** Terms of the newest few entries of the log, oldest first. */
   recentTerms: v.array(v.object({ index: number, term: number })),
@@ -31,7 +31,7 @@ const memberStatusSchema = v.object({
   applied: number,
   lastIndex: number,
   snapshotIndex: number,
-  /** The work of a restart: entries since the last snapshot, and the bytes of their commands. */
+  /** What a restart must replay: the entries since the last snapshot, and the bytes of their commands. */
   logEntries: number,
   logBytes: number,
   /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
@@ -66,7 +66,7 @@ export const coordinatorStatusSchema = v.object({
   /** The client addresses of all members. */
   ensemble: v.array(text),
   disk: diskSchema,
-  /** Null: this process runs no manager. */
+  /** The manager's status, or null if this process runs no manager. */
   manager: v.nullable(managerStatusSchema),
 })
 

@@ -9,8 +9,8 @@ interface WaitingMessage {
 }
 
 /**
- * Messages that promise something that is not on the disk yet. Each leaves once its write, and all writes
- * before it, are durable (Raft, Figure 2).
+ * Holds back messages that depend on state which is not on disk yet. Each message is sent once its write, and
+ * all earlier writes, are durable (Raft, Figure 2).
  */
 export class WaitingMessages {
   readonly #send: (to: MemberId, message: RaftMessage) => void
