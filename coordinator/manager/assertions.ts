@@ -10,9 +10,8 @@ import { joinRanges, slotsIn } from '../../protocol/slots.ts'
 import { isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
- * Checks a proposal once more against the rules, from the outside: it looks at the two configurations and the
- * view, not at how the planner came to its decision. A proposal that fails is a bug of ours, and must never
- * be written.
+ * Checks a proposal against the safety rules, independently of the planner. It looks only at the old and new
+ * configuration and at the view. A proposal that fails is a bug, and must never be written.
  */
 export function checkProposal(view: ManagerView, proposal: Proposal): void {
   const chain = view.chains.get(proposal.chain)
@@ -49,8 +48,8 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
 }
 
 /**
- * Slots only change with the configurations of both chains, and then they have the same slots together as
- * before. A move changes no members.
+ * Checks that slots change only in two chains at once, that the two together keep the same slots, and that
+ * such a change keeps their members.
  */
 function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const { config, pair } = proposal
@@ -74,7 +73,10 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
   invariant('OneOwner', sameMembers, () => `members change with the slots: ${story(proposal)}`)
 }
 
-/** The order only changes by a rotation, and a dropped member is dead or has stopped answering. */
+/**
+ * Checks that the order of members changes only by a rotation, and that each dropped member is dead or has
+ * stopped answering.
+ */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
@@ -103,7 +105,7 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
 
 /**
  * Whether a serving member returns in a new incarnation while no serving member is alive. Only in this case
- * does a member serve without a handoff.
+ * may a member serve without a handoff.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)
@@ -116,7 +118,10 @@ function isReturn(view: ManagerView, before: ChainConfig, member: Member): boole
   )
 }
 
-/** A chain begins with empty servers, or where an operator says so, and never while a member carries it. */
+/**
+ * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
+ * member is alive.
+ */
 function checkSeed(view: ManagerView, proposal: Proposal, before: ChainConfig | null): void {
   const alone = before === null || !servingMembers(before).some((member) => isLive(view, member))
   invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)

@@ -1,12 +1,11 @@
 /**
- * Evens out the work of servers: which member should move next?
+ * Balances the load of the servers, by choosing which member to move next.
  *
- * A move is worth its cost only if the members then suit their chain better (`strainOf`). What one chain
- * gains there, the whole cluster gains: the sum over all servers of the squares of their members, bytes,
- * heads and tails becomes less, in this order. Such sums cannot become less for ever, so moves end, and never
- * go back while the chains keep their sizes. A head may need several rotations of its chain. After each
- * rotation the manager chooses the best move again. That move gains at least as much as the remaining
- * rotations would.
+ * A move is made only if it lowers the chain's cost (`strainOf`). That also lowers the cost of the whole
+ * cluster: the sums, over all servers, of the squares of their members, bytes, heads and tails, compared in
+ * this order. These sums cannot fall for ever, so balancing ends, and no move is undone while the chains keep
+ * their sizes. Moving a head may take several rotations of its chain. After each rotation the manager chooses
+ * the best move again, which gains at least as much as the remaining rotations would.
  */
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
@@ -30,7 +29,9 @@ type Step = { readonly chain: ChainId } & (
 
 export type Move = Step & { readonly reason: string }
 
-/** `rank` is the change of the strain, and then the effort. Less is better. */
+/**
+ * A possible move. `rank` lists the change of `strainOf`, and then the effort of the move. Lower is better.
+ */
 type Candidate = Step & { readonly rank: readonly number[] }
 
 /** Whether members are to be moved now. */
@@ -38,8 +39,8 @@ export const isBalancing = ({ options, orders }: ManagerView): boolean =>
   options.autoBalance === true || orders.balance
 
 /**
- * Returns the best next move; null if none is worth it. The manager makes one move at a time, and only while
- * all chains are well.
+ * Returns the best next move, or null if no move is an improvement. The manager makes one move at a time, and
+ * only while all chains are healthy.
  */
 export function nextMove(view: ManagerView, state: PlannerState, load: Load): Move | null {
   let best: Candidate | null = null
@@ -61,9 +62,9 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
 type Better = (servers: readonly ServerId[]) => number[]
 
 /**
- * A spare server replaces a member. That copies the data of a chain, so it must use more zones,
- * or spread members or bytes more evenly. Of all spares in a zone, the one with the least work is the best
- * for every position.
+ * Lists the moves in which a spare server replaces a member. Such a move copies the chain's data, so it must
+ * add a zone, or spread members or bytes more evenly. In each zone only the least loaded spare is considered,
+ * because it is the best replacement for any member.
  */
 function replacements(
   view: ManagerView,
@@ -88,7 +89,7 @@ function replacements(
   return candidates
 }
 
-/** The chain rotates, perhaps several times, until the right member is the head. */
+/** Lists the moves that make another member the head, by one or more rotations of the chain. */
 function rotations(config: ChainConfig, better: Better): Candidate[] {
   const servers = serversOf(config)
   return servers.flatMap((head, steps) => {
@@ -98,7 +99,7 @@ function rotations(config: ChainConfig, better: Better): Candidate[] {
   })
 }
 
-/** Says why a chain waits before it tries to rotate again. */
+/** Explains why a chain waits before its next attempt to rotate. */
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
@@ -122,7 +123,7 @@ function describeMove({ rank, ...move }: Candidate): Move {
   return { ...move, reason: `${what}: ${why}` }
 }
 
-/** Whether nothing is under way in a chain, not even a move of slots, so that a member may be moved. */
+/** Whether no change is in progress in a chain, not even a slot move, so that a member may be moved. */
 export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
   if (config === null || config.joining !== null || config.moving || config.yielding) return false
   if (config.members.length > membersWanted(view.options, config.chain)) return false

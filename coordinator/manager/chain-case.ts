@@ -1,4 +1,4 @@
-/** What the rules for one chain look at, and the changes that they may propose. */
+/** The input of the rules for one chain, and the changes that those rules may propose. */
 import type { ChainConfig, Joiner, Member } from '../../protocol/chain-config.ts'
 import { membersWanted, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { Load, SpareSearch } from './placement.ts'
@@ -11,7 +11,7 @@ import {
   validReport,
 } from './view.ts'
 
-/** One chain, as the rules look at it. */
+/** Everything that the rules need to know about one chain. */
 export interface ChainCase {
   readonly view: ManagerView
   readonly state: PlannerState
@@ -19,16 +19,16 @@ export interface ChainCase {
   readonly config: ChainConfig
   readonly reports: readonly ReplicaReport[]
   readonly liveServing: readonly Member[]
-  /** The manager is so new that it removes nobody yet. */
+  /** Whether the manager was elected so recently that it must not remove members yet. */
   readonly inGrace: boolean
-  /** Says what the chain waits for. */
+  /** Records why the chain is waiting, for operators. */
   readonly wait: (reason: string) => void
-  /** Ends the order to move the head of this chain, and says why. */
+  /** Ends the operator's order to move this chain's head, and records why. */
   readonly endMove: (reason: string) => void
 }
 
 export interface Change {
-  /** Absent: the members stay as they are. */
+  /** The new members. Absent if the members do not change. */
   readonly members?: readonly Member[]
   readonly joining?: Joiner | null
   readonly protocolVersion?: number
@@ -44,7 +44,7 @@ export const without = (config: ChainConfig, gone: readonly Member[]) =>
   config.members.filter((member) => !gone.includes(member))
 export const withMember = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
   config.members.map((member) => (member === old ? { ...member, ...changes } : member))
-/** The other members that would go on serving if `member` went. */
+/** Returns the other members that would keep serving if `member` left. */
 export const othersServing = (chain: ChainCase, member: Member) =>
   chain.liveServing.filter((other) => other !== member && !other.leaving)
 
@@ -53,7 +53,7 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
-/** Asks a member to leave that may come back at once. */
+/** Asks a member to leave without a backoff, so that it may rejoin at once. */
 export function release(chain: ChainCase, member: Member, why: string): Change {
   chain.state.releases.set(chain.config.chain, member.server)
   return leave(chain, member, why)

@@ -25,8 +25,8 @@ import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 type Rule = (chain: ChainCase) => Change | null
 
 /**
- * First comes what has happened already (handed off, died, left), then what is under way, then what is
- * wanted.
+ * The rules in order of priority. First come rules that record what has happened (a handoff, a death, a
+ * leave), then rules that continue a change in progress, then rules that start a new change.
  */
 const RULES: readonly Rule[] = [
   markServing,
@@ -45,7 +45,7 @@ const RULES: readonly Rule[] = [
   raiseProtocolVersion,
 ]
 
-/** The next step of one chain, or null where nothing is to be done now. */
+/** Returns the next change for one chain, or null if there is nothing to do now. */
 export function nextChange(chain: ChainCase): Change | null {
   // Rule: last-one-dropped
   if (chain.liveServing.length === 0) return markServing(chain) ?? comeBack(chain)
@@ -56,7 +56,10 @@ export function nextChange(chain: ChainCase): Change | null {
   return null
 }
 
-/** The report speaks of this very epoch: in it, the predecessor handed off (HandoffBeforeServing). */
+/**
+ * Marks a member as serving. Its report must be for the current epoch, which shows that its predecessor has
+ * handed off in this epoch (HandoffBeforeServing).
+ */
 function markServing(chain: ChainCase): Change | null {
   const { config, view } = chain
   const ready = config.members.find(
@@ -71,7 +74,7 @@ function markServing(chain: ChainCase): Change | null {
   }
 }
 
-/** Drops members whose sessions have ended. Their leases ran out before (ARCHITECTURE §5). */
+/** Drops members whose sessions have expired. Their leases expired earlier (ARCHITECTURE §5). */
 function dropGone(chain: ChainCase): Change | null {
   const { config, view } = chain
   const gone = config.members.filter((member) => !isLive(view, member))
@@ -100,12 +103,14 @@ function dropGone(chain: ChainCase): Change | null {
 }
 
 /**
- * Members that may have died together with those that are gone, although their sessions have not ended yet.
- * A dropped member may no longer seed the chain, so nobody is dropped for the sake of the dead:
- *   1. n1, n2 and n3 are killed in one moment. The session of n1 ends first.
- *   2. Without n1, the chain would be n2 -> n3, and soon n3 alone: only n3 could bring it back.
- *   3. With all three in it, any one of them can, because nothing was acknowledged that it lacks.
- * The wait is bounded: a session that lasts longer belongs to a living server that cannot write its
+ * Returns the members that may have died together with the missing ones, although their sessions have not
+ * expired yet. While there are such members, none is dropped, because a dropped member may no longer restore
+ * the chain:
+ * 1. n1, n2 and n3 are killed at the same moment. The session of n1 expires first.
+ * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
+ * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.
+ *
+ * The wait is limited: a session that lasts longer belongs to a live server that cannot update its
  * registration.
  */
 function silentMembers({ view, state, config, liveServing }: ChainCase): Member[] {
@@ -114,7 +119,10 @@ function silentMembers({ view, state, config, liveServing }: ChainCase): Member[
   return liveServing.filter(({ server }) => view.silent.has(server))
 }
 
-/** The last members that serve cannot leave, whatever an operator ordered before the others died. */
+/**
+ * Cancels the leave of the last serving members, even if an operator ordered it before the other members
+ * died.
+ */
 function keepOneStaying(chain: ChainCase): Change | null {
   const { config, liveServing } = chain
   if (!liveServing.every(({ leaving }) => leaving)) return null
@@ -138,8 +146,8 @@ function dropFailedNewcomer(chain: ChainCase): Change | null {
 }
 
 /**
- * The second step of a leave. A member that says `failed` in an epoch in which it leaves says no less than
- * `left`: it answers nothing.
+ * The second step of a leave: drops a leaving member that reports `left`. A report of `failed` in the same
+ * epoch also counts, because a failed member answers no requests either.
  */
 function dropLeft(chain: ChainCase): Change | null {
   const { config } = chain
@@ -184,8 +192,9 @@ function tendJoiner(chain: ChainCase): Change | null {
 }
 
 /**
- * Demotes a member that says itself that it has failed. No suspicion is needed, but the last one that serves
- * is kept all the same. It may join again at once, because an overtaken head has no other fault.
+ * Demotes a member that reports its own failure. No suspicion is needed, but the last serving member is still
+ * kept. The member may rejoin at once, because a head that was overtaken reports `failed` although it is
+ * healthy.
  */
 function demoteFailed(chain: ChainCase): Change | null {
   const failed = chain.liveServing.find((member) => !member.leaving && stateOf(chain, member) === 'failed')
@@ -199,8 +208,8 @@ function demoteFailed(chain: ChainCase): Change | null {
 }
 
 /**
- * Demotes a suspected member: at most one in a while, and only if two go on serving. Otherwise suspicion
- * alone could undo a chain (trap 16).
+ * Demotes a suspected member. This happens at most once per `demotionEveryMs`, and only if two members keep
+ * serving. Otherwise suspicions alone could destroy a chain (trap 16).
  */
 function demoteSuspect(chain: ChainCase): Change | null {
   const { config, state, view } = chain
@@ -219,7 +228,8 @@ function demoteSuspect(chain: ChainCase): Change | null {
     if (!member || !isLive(view, member) || someoneLeaves(chain)) continue
     const lastDemotion = state.demotions.get(config.chain)
     const tooSoon = lastDemotion !== undefined && view.nowMs - lastDemotion < state.limits.demotionEveryMs
-    // A member that does not serve yet holds the chain up without carrying it. So one other member suffices.
+    // A member that is not serving yet only delays the chain. To demote it, one other serving member is
+    // enough.
     const enough = othersServing(chain, member).length >= (member.serving ? 2 : 1)
     if (enough && !tooSoon) return leave(chain, member, story)
     chain.wait(
@@ -229,11 +239,12 @@ function demoteSuspect(chain: ChainCase): Change | null {
   return null
 }
 
-/** Adds a newcomer, always at the tail, and one at a time. */
+/** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
 function addJoiner(chain: ChainCase): Change | null {
   const { config, load, state, view } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
-  // A released member can join again in a moment, with its data. A spare would have to copy all of it.
+  // Wait for a released member: it can rejoin in a moment, with its data. A spare would have to copy all
+  // data.
   const released = config.members.find(({ server }) => server === state.releases.get(config.chain))
   if (released?.leaving && isLive(view, released)) return null
   const search = searchOf(chain)
@@ -253,8 +264,8 @@ function addJoiner(chain: ChainCase): Change | null {
 }
 
 /**
- * The first step of a drain. By default the chain never has fewer serving members for it: the replacement
- * serves first, however long it takes to find one.
+ * The first step of a drain: asks the drained member to leave. By default this waits until a replacement is
+ * serving, however long that takes, so that a drain never reduces the number of serving members.
  */
 function drainMember(chain: ChainCase): Change | null {
   const { config, view } = chain

@@ -5,8 +5,8 @@ import type { SlotOrder } from './view.ts'
 /**
  * Returns the orders after which all chains have equally many slots. As few slots move as possible.
  *
- * @param owned - the slots that each chain has now; a new chain has none. Slots that none of them
- * has are shared out, too.
+ * @param owned - the slots that each chain has now; a new chain has none. Slots that none of these chains has
+ * are also distributed.
  */
 export function evenSlots(owned: ReadonlyMap<ChainId, readonly SlotRange[]>): Omit<SlotOrder, 'name'>[] {
   const shares = evenSlotRanges(owned.size).map((range) => slotsIn([range]))

@@ -4,14 +4,14 @@ import type { ChainCase, Change } from './chain-case.ts'
 import { compareKeys, isLive } from './view.ts'
 
 /**
- * All serving members are gone: after a power cut, or because the last one has restarted. Nobody is removed
- * for being gone. The first one that comes back with its data goes on alone, as a new incarnation in a new
- * epoch, and the others rejoin behind it.
+ * Restores a chain whose serving members are all gone, after a power cut or because the last one has
+ * restarted. No member is removed while the chain is down. The first one that returns with its data continues
+ * alone, as a new incarnation in a new epoch. The others rejoin behind it.
  *
- * Any one of them will do: a commit covered what *each* serving member had on its disk, whatever epoch it had
- * seen. Hence there is no lower bound for the epoch on the disk: a member may have died before it saw the
- * newest configurations. But a directory that has seen a *later* epoch than the coordinator knows proves that
- * the list of serving members is not the last one: then the coordinator's own disk went back in time.
+ * Any serving member is safe to choose: a write committed only when *every* serving member had it on disk. So
+ * the epoch on its disk may be old, because a member may have died before it saw the newest configurations.
+ * But the epoch must not be *newer* than the coordinator's. That would show that the coordinator has lost
+ * changes, and that its list of serving members is outdated.
  */
 export function comeBack(chain: ChainCase): Change | null {
   const { config, view } = chain
@@ -19,7 +19,8 @@ export function comeBack(chain: ChainCase): Change | null {
   const back = serving
     .map((member) => ({ member, registration: view.servers.get(member.server) }))
     .filter((one): one is Returned => one.registration !== undefined)
-  // The first members of an added chain have died before it was on their disks. Nothing can be lost with it.
+  // The first members of a newly added chain died before they had stored it. The chain was never used, so it
+  // can start empty.
   const beginsAnew =
     isUnused(config) &&
     back.length === serving.length &&
@@ -62,8 +63,8 @@ interface Returned {
 }
 
 /**
- * A directory without the chain was wiped, and the directory of a server that never was a member proves
- * nothing. Neither may seed the chain.
+ * Whether a server's data may restore the chain. It may not if the directory was wiped, if its log is
+ * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration.
  */
 const mayReturn = ({ config }: ChainCase, { holds }: ServerRegistration) => {
   const held = holds[config.chain]
@@ -77,7 +78,7 @@ const whyNot = ({ config }: ChainCase, { holds }: ServerRegistration) => {
   return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`
 }
 
-/** Orders members that return: the most advanced one comes first. */
+/** The sort key for returning members. The member with the newest data comes first. */
 function rank({ config }: ChainCase, { registration }: Returned): (number | string)[] {
   const held = registration.holds[config.chain]
   return [

@@ -1,20 +1,20 @@
 import { VERSIONS } from '../../protocol/versions.ts'
 
-/** Times and caps of the planner. All durations in milliseconds. */
+/** Timeouts and limits of the planner. All durations are in milliseconds. */
 export interface PlannerLimits {
-  /** After its own election a manager removes nobody for this long; null = one session timeout (trap 17). */
+  /** A newly elected manager removes no member for this long (trap 17). Null means one session timeout. */
   readonly graceMs: number | null
   /**
-   * How long to wait for `replicationFactor` servers before chains are created with fewer, and for a quiet
-   * time at most.
+   * The longest wait for servers to register before chains are created, with fewer than `replicationFactor`
+   * members if necessary.
    */
   readonly gatherMs: number
   /**
-   * Where more servers could make a better placement, chains are created once no server has registered for
-   * this long.
+   * If more servers could improve the placement, chains are created only after no new server has registered
+   * for this long.
    */
   readonly quietMs: number
-  /** A suspicion must last this long before anybody is demoted for it. */
+  /** A member is demoted only if it has been suspected for this long. */
   readonly suspicionMs: number
   /** A chain has at most one demotion in this time (trap 16). */
   readonly demotionEveryMs: number
@@ -22,23 +22,27 @@ export interface PlannerLimits {
   readonly rejoinBackoffMs: number
   /** A server that was demoted from a chain does not rejoin it before this has passed. */
   readonly demotedBackoffMs: number
-  /** A chain that has not rotated this long after its head was asked to yield keeps that head. */
+  /** If a chain has not rotated this long after its head was asked to yield, the rotation is aborted. */
   readonly yieldMs: number
-  /** After such a failure the chain does not try again for this long, because each try stops its writes. */
+  /**
+   * After an aborted rotation the chain does not try again for this long, because each attempt pauses its
+   * writes.
+   */
   readonly rotationBackoffMs: number
-  /** At most this many chains fill one server at a time: a restart must not become a repair storm. */
+  /** One server joins at most this many chains at a time, so that a restart does not cause a repair storm. */
   readonly joinsPerServerMax: number
   /**
-   * A chain without slots serves for this long before it is removed. Meanwhile clients ask it what became of
-   * their writes, and watches read its last changes. It is a client's usual timeout.
+   * A chain without slots keeps serving for this long before it is removed. During that time clients can ask
+   * it for the outcome of their writes, and watches can read its last changes. The value is a client's
+   * default timeout.
    */
   readonly lingerMs: number
   /**
-   * The next move of slots begins this long after the last one has ended. Otherwise the requests that waited
-   * for the one would wait for the new epochs of the other, too.
+   * Pause between two slot moves. Without it, requests that waited for the first move would also have to wait
+   * for the new epochs of the second.
    */
   readonly betweenMovesMs: number
-  /** No chain gets a newer version of the protocol than the manager itself knows. */
+  /** The newest protocol version that the manager knows. No chain gets a newer one. */
   readonly protocolVersionMax: number
 }
 

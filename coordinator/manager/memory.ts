@@ -11,8 +11,8 @@ import {
 } from './view.ts'
 
 /**
- * Learns from what the tree says, not from what was proposed: a proposal may lose its compare-and-set, and a
- * new manager finds the traces of the old one's decisions.
+ * Updates the planner's state from the tree. It does not use the planner's own proposals: a proposal may fail
+ * its compare-and-set, and a new manager must also see the effects of its predecessor's decisions.
  */
 export function observe(view: ManagerView, state: PlannerState): void {
   const live = new Set<string>()
@@ -62,7 +62,7 @@ function observeFailures(
   for (const member of config.members) {
     const { server, leaving } = member
     if (!leaving || server === released || isDraining(view, server)) continue
-    // A member whose session has ended was not slow but dead. When it is back, it is as good as any other.
+    // A member whose session has expired was dead, not slow. So it gets only the short backoff.
     const isSlow = isLive(view, member)
     state.backoffs.set(`${config.chain}/${server}`, {
       untilMs: isSlow ? asMillis(view.nowMs + demotedBackoffMs) : rejoinMs,
@@ -90,9 +90,9 @@ interface Suspicion {
 }
 
 /**
- * Returns whom to demote for suspicions that have lasted, the most probable one first. If two members accuse
- * each other, it is the successor: a link has failed, one of the two must go, and a chain loses least at its
- * end.
+ * Returns the suspicions that have lasted long enough for a demotion, the most likely one first. If two
+ * members suspect each other, the successor is chosen. The link between them has failed, so one must leave,
+ * and removing a member nearer the tail costs less.
  */
 export function ripeSuspicions(view: ManagerView, state: PlannerState, config: ChainConfig): Suspicion[] {
   const order = [

@@ -5,8 +5,8 @@ import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/sl
 import { compareKeys, isDraining, type ManagerView, type PlannerState } from './view.ts'
 
 /**
- * Counts what each server carries. Heads take the writes, tails the version queries, all members the reads,
- * so each is spread by itself (ARCHITECTURE §3.4).
+ * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
+ * reads, so each role is balanced separately (ARCHITECTURE §3.4).
  */
 export class Load {
   readonly #heads = new Map<ServerId, number>()
@@ -52,12 +52,12 @@ export class Load {
 const change = (counts: Map<ServerId, number>, server: ServerId, by: number) =>
   counts.set(server, (counts.get(server) ?? 0) + by)
 
-/** Chains that are smaller than this on average are not worth a move. */
+/** If the chains are smaller than this on average, their sizes are ignored in balancing. */
 const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
 
 /**
- * Returns the size of each chain, in halves of the mean. The steps are so coarse that chains of about one
- * size weigh the same, and everyday writes do not move members back and forth.
+ * Returns the weight of each chain: its size in units of half the mean size, rounded. The unit is coarse, so
+ * that chains of similar size weigh the same and ordinary writes do not move members back and forth.
  */
 function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
   const sizes = [...chains].flatMap(([chain, { config }]) => {
@@ -69,11 +69,11 @@ function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
   return new Map(sizes.map(({ chain, bytes }) => [chain, Math.round((2 * bytes) / mean)]))
 }
 
-/** The ids that a cluster of `count` chains has. */
+/** The chain ids of a cluster with `count` chains. */
 export const chainIds = (count: number): ChainId[] =>
   Array.from({ length: count }, (_, i) => asChainId(`c${i}`))
 
-/** Registered servers that are to be used, in the order of their ids. */
+/** Registered servers that are not being drained, sorted by id. */
 const wantedServers = (view: ManagerView): ServerRegistration[] =>
   [...view.servers.values()]
     .filter(({ server }) => !isDraining(view, server))
@@ -87,8 +87,8 @@ const zoneCount = (servers: readonly { readonly zone: string }[]) =>
   new Set(servers.map(({ zone }) => zone)).size
 
 /**
- * Whether chains on the present servers would be worse than on more of them: several chains share few
- * servers, or members share a zone.
+ * Whether more servers would improve the placement: several chains would share few servers, or members would
+ * share a zone.
  */
 export function couldBeSpreadBetter(view: ManagerView): boolean {
   const servers = eligibleServers(view)
@@ -97,9 +97,9 @@ export function couldBeSpreadBetter(view: ManagerView): boolean {
 }
 
 /**
- * Says where all members of a chain share a zone although servers of other zones run: one accident could take
- * them all. Null: the chain is spread as well as it can be. Without an order or the setting to balance,
- * nothing is moved, because that copies all data.
+ * Returns a warning if a chain uses fewer zones than it could, so that one zone failure could take out
+ * several members. Otherwise returns null. Members are moved only if balancing is ordered or enabled, because
+ * a move copies all data.
  */
 export function whereCrowded(view: ManagerView, config: ChainConfig): string | null {
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isDraining(view, server))
@@ -112,9 +112,9 @@ export function whereCrowded(view: ManagerView, config: ChainConfig): string | n
 }
 
 /**
- * The first configuration of chain number `index`: epoch 1, everybody serving, because all of them are empty.
- * Zones are spread first, then heads and tails, then members; ties go round the servers, so that neighbours
- * differ from chain to chain.
+ * Builds the first configuration of chain number `index`. It has epoch 1, and all members serve at once,
+ * because all are empty. Servers are chosen to spread zones first, then heads and tails, then members. Ties
+ * are broken round-robin, so that different chains have different neighbours.
  */
 export function firstConfig(view: ManagerView, load: Load, index: number): ChainConfig {
   const servers = eligibleServers(view)
@@ -152,9 +152,9 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
 }
 
 /**
- * Says how badly these members suit a chain, beside the load that all other chains put on the servers. Less
- * is better, and the first number counts most: members that share a zone, then how many members, bytes,
- * heads and tails their servers have.
+ * Returns the cost of placing a chain on these members, given the load of all other chains. Costs are
+ * compared element by element, and lower is better. The elements are: members that share a zone, and then the
+ * members, bytes, heads and tails that their servers already have.
  */
 export function strainOf(
   { servers }: ManagerView,
@@ -175,9 +175,9 @@ export function strainOf(
 }
 
 /**
- * The one of these members that its chain can best do without: the others use most zones, and the load of the
- * servers is most even. If several are equal, the last one goes, so that the head stays. A member that an
- * operator wants as the head stays in any case.
+ * Returns the member that the chain needs least: without it, the others cover the most zones and the load is
+ * most even. On a tie the last member is chosen, so that the head stays. A member that an operator has
+ * ordered to be the head is always kept.
  */
 export function leastNeeded(
   { view, load, config }: Pick<SpareSearch, 'view' | 'load' | 'config'>,
@@ -194,8 +194,8 @@ export function leastNeeded(
 }
 
 /**
- * Returns the slots that chain number `index` begins with: its even share, as far as no other chain has it. A
- * chain that is added later has none until slots are moved to it.
+ * Returns the initial slots of chain number `index`: its equal share, minus the slots that other chains have.
+ * A chain that is added later has no slots until some are moved to it.
  */
 export function freeSlots(view: ManagerView, index: number): readonly SlotRange[] {
   const own = evenSlotRanges(view.options.chainCount).slice(index, index + 1)
@@ -217,8 +217,8 @@ export interface SpareSearch {
 }
 
 /**
- * Servers that could join: registered, not in this chain, not draining, not on probation, with room for
- * the chain, and with its version of the protocol.
+ * Returns the servers that could join the chain: registered, not in the chain, not draining, not in a
+ * backoff, with enough disk space, and supporting the chain's protocol version.
  */
 export const sparesFor = (search: SpareSearch): ServerRegistration[] =>
   outsiders(search).filter(
@@ -238,14 +238,16 @@ const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =
 const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
   protocolVersionOf(server) < protocolVersionOf(config)
 
-/** Whether the server failed to join a moment ago, or was demoted. */
+/**
+ * Whether the server is in a backoff, because it recently failed to join this chain or was demoted from it.
+ */
 function isOnProbation({ view, state, config, staying }: SpareSearch, server: ServerId): boolean {
   const alone = staying.filter(({ serving }) => serving).length < 2
   const backoff = state.backoffs.get(`${config.chain}/${server}`)
   return backoff !== undefined && (alone ? backoff.whileAloneMs : backoff.untilMs) > view.nowMs
 }
 
-/** Explains to people why `chooseSpare` has found none. */
+/** Explains to operators why `chooseSpare` found no server. */
 export function whyNoSpare(search: SpareSearch): string {
   if (sparesFor(search).length > 0) return 'the spare servers are busy with other joins'
   const others = outsiders(search)
@@ -259,8 +261,8 @@ export function whyNoSpare(search: SpareSearch): string {
 }
 
 /**
- * The best spare that has room for one more join. A zone of its own counts most, then data on its disk: a
- * delta is cheaper than a snapshot.
+ * Returns the best spare that can take one more join. A zone that the chain does not use yet counts most.
+ * Next comes having the chain's data on disk, because a delta is cheaper than a snapshot.
  */
 export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const { view, state, load, config, staying } = search

@@ -40,12 +40,15 @@ import {
   type SlotOrder,
 } from './view.ts'
 
-/** The advice that loses nothing. A reset might lose something, and is for later. */
+/**
+ * Advice for operators. It suggests a recovery, which loses no data. A reset may lose data, and is the last
+ * resort.
+ */
 const RECOVER = '`catenary coordinator recover --from-servers ...` brings the configuration back'
 
 /**
- * Computes at most one next configuration for each chain. Mutates `state` and nothing else. Same view and
- * state, same plan.
+ * Computes at most one next configuration for each chain. Mutates `state` and nothing else. The same view and
+ * state always give the same plan.
  *
  * @example
  * const { proposals } = plan(view, state)
@@ -79,7 +82,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
       draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
     } else planCreation(view, load, chain, i, readyToCreate, draft)
   }
-  // A tree that has lost changes may be wrong about who has which slots.
+  // If the coordinators have lost changes, the tree may be wrong about which chain owns which slots.
   if (!isOutdated(view)) {
     planMoves(view, state, draft)
     planRemovals(view, state, draft)
@@ -88,7 +91,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   return draft
 }
 
-/** Moves one member to even out the work of the servers, if all chains are well. */
+/** Moves one member to balance the servers' load, if all chains are healthy. */
 function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: Draft): void {
   if (
     hasFixedMembers(view.options.replication) ||
@@ -110,7 +113,10 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
   if (joiner !== undefined) propose(view, draft, { config, dataVersion }, join(joiner, reason))
 }
 
-/** A change of members goes first, because it writes the same configuration. */
+/**
+ * Plans the next step of a slot move. A change of members has priority, because it writes the same
+ * configuration.
+ */
 function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const { proposal, waiting, done } = planSlots(view)
   draft.doneOrders.push(...done)
@@ -142,7 +148,7 @@ function planRemovals(view: ManagerView, state: PlannerState, draft: Draft): voi
   }
 }
 
-/** Servers of another cluster count as if they were not there. */
+/** Removes the servers of another cluster from the view. */
 function withoutOtherClusters(view: ManagerView, draft: Draft): ManagerView {
   const servers = [...view.servers.values()]
   const foreign = servers.filter((server) => isOfOtherCluster(view, server))
@@ -166,9 +172,9 @@ interface Draft {
 }
 
 /**
- * Whether chains may be created now. Chains stay where they are first laid, so the manager waits for more
- * servers: for a quiet time that begins anew with each of them. It waits only where more servers could make a
- * difference: a cluster with one chain and no zones loses no time.
+ * Whether chains may be created now. Chains stay where they are first placed, so the manager waits for more
+ * servers, until none has registered for `quietMs`. It waits only if more servers could improve the
+ * placement. A cluster with one chain and no zones does not wait.
  */
 function hasGathered(view: ManagerView, state: PlannerState): boolean {
   const count = eligibleServers(view).length
@@ -195,8 +201,8 @@ function planCreation(
     .filter((one) => one.holds[chain] || newestSeen(one, chain) > 0)
     .map(({ server }) => server)
   if (holders.length > 0) {
-    // All members of a first configuration serve because all are empty. These are not empty: the coordinator
-    // has lost its tree.
+    // A first configuration is safe only if all servers are empty. These servers have data of the chain, so
+    // the coordinator has lost its tree.
     const reason = `${chain} has no configuration, but ${names(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
     draft.waiting.push({ chain, reason })
     return
@@ -248,8 +254,8 @@ function planChange(
   const { config } = chainView
   const ahead = [...view.servers.values()].filter((server) => newestSeen(server, config.chain) > config.epoch)
   if (ahead.length > 0) {
-    // The members that the old configuration lists may hold less than these servers. They would serve that,
-    // or overwrite what these hold.
+    // Change nothing. The members in the outdated configuration may have less data than these servers. They
+    // would serve stale data, or overwrite the newer data.
     const who = names(ahead.map(({ server }) => server))
     const reason = `${config.chain}: ${who} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
     draft.waiting.push({ chain: config.chain, reason })

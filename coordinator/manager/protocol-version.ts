@@ -10,8 +10,8 @@ import { type ChainCase, type Change, wantedOf } from './chain-case.ts'
 /**
  * Raises a chain's version when a rolling upgrade is over. `sparesFor` keeps older servers out afterwards.
  *
- * While the last old server restarts, all registered servers are new. It may still come back with its old
- * release, so the chain must also have all its members.
+ * While the last old server restarts, all registered servers are new. But that server may come back with its
+ * old release, so the version is raised only if the chain has all its members.
  */
 export function raiseProtocolVersion(chain: ChainCase): Change | null {
   const { view, state, config } = chain

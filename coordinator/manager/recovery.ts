@@ -1,25 +1,25 @@
 /**
- * Finds the newest configuration of a chain when the coordinators have lost it and only the data servers can
- * tell (ARCHITECTURE §4).
+ * Finds the newest configuration of a chain when the coordinators have lost it and only the data servers know
+ * it (ARCHITECTURE §4).
  *
- * It is safe to go on from the newest configuration C that any server names once every member of C has been
- * heard, and each of them remembers what it has obeyed:
+ * Let C be the newest configuration that any server reports. It is safe to continue from C if every member of
+ * C has reported, and each still remembers the configurations that it has obeyed:
  * 1. Suppose that a later configuration D had acknowledged a write. A write needs every member of D, so each
  *    of them obeyed D, and had it on its disk before.
  * 2. A server begins to serve in a chain only by a handoff from a member that serves, and both obey the epoch
  *    of that handoff. So the first newcomer after C got its handoff from a member of C, which then remembers
  *    an epoch later than C.
- * 3. All members of C have been heard, and none remembers one. So there was no newcomer, D has only members
- *    of C, and by (1) these would remember D. They do not.
+ * 3. All members of C have reported, and none remembers one. So there was no newcomer, D has only members of
+ *    C, and by (1) these would remember D. They do not.
  *
- * An operator's reset is the one way around (2): it makes a server the seed without a handoff. It is refused
- * while a member is alive.
+ * An operator's reset is the only exception to (2): it makes a server the seed without a handoff. It is
+ * refused while a member is alive.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 
-/** The memory of one data server. */
+/** What one data server reports about its chains. */
 export interface ServerReport {
   readonly server: ServerId
   /** The newest configuration of each chain that it knows or remembers. */
@@ -30,20 +30,25 @@ export interface ServerReport {
 
 interface RecoveredChains {
   readonly configurations: readonly ChainConfig[]
-  /** Sentences that say why a server that was not heard may know more. Empty: no server can. */
+  /**
+   * Warnings that explain why an unreachable server may know a newer configuration. Empty if the result is
+   * certain.
+   */
   readonly doubts: readonly string[]
   /** Chains of which no server knows a configuration. */
   readonly unknown: readonly ChainId[]
 }
 
 /**
- * Where there are doubts, an operator may go on all the same. Then epochs jump, so that whatever a silent
- * server has obeyed is older than what comes now: no two configurations of one chain may have the same epoch.
+ * An operator may continue in spite of warnings. The epoch then jumps by this much, so that it is higher than
+ * any epoch that an unreachable server has seen. Two configurations of one chain must never have the same
+ * epoch.
  */
 export const EPOCHS_SKIPPED = 1_000_000
 
 /**
- * The configurations to go on from. This function is pure: the caller decides who is asked, and how.
+ * Returns the configurations to continue from. This function is pure: the caller decides which servers are
+ * asked, and how.
  *
  * @param kept - the configurations of a coordinator that was not lost; perhaps old ones.
  */
@@ -76,8 +81,8 @@ export function recoverChains(
 }
 
 /**
- * Adds the chains that a server knows and the options do not. Servers take over the options of coordinators
- * that were restored from an old copy, so all of them may have forgotten that chains were added.
+ * Adds the chains that a server knows but the options lack. Servers adopt the options of coordinators that
+ * were restored from an old backup, so every server's options may lack the chains that were added later.
  */
 export function withKnownChains(options: ClusterOptions, heard: readonly ServerReport[]): ClusterOptions {
   const chainCount = heard

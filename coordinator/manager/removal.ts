@@ -3,7 +3,10 @@ import { isWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { type ChainView, type ManagerView, type PlannerState, type Proposal, validReport } from './view.ts'
 
-/** Returns the last configuration of a chain, or a sentence that says what it waits for; null: it stays. */
+/**
+ * Returns the proposal that removes a chain, or a message that says what the removal waits for. Returns null
+ * if the chain is not to be removed.
+ */
 export function removalOf(
   view: ManagerView,
   { emptySinceMs, limits }: PlannerState,
@@ -19,7 +22,8 @@ export function removalOf(
   emptySinceMs.set(chain, sinceMs)
   if (view.nowMs - sinceMs < limits.lingerMs)
     return `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`
-  // The new owner must remember the end of the move, because a recovery could take the move back otherwise.
+  // Wait until the new owner's members have seen the end of the slot move. Otherwise a recovery could undo
+  // the move.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
   const late = heir?.members.find((member) => validReport(reports, heir, member) === null)
   if (late !== undefined) return `${chain} will be removed when ${late.server} has heard where its slots are`

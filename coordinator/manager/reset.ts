@@ -6,9 +6,9 @@ import { type ChainView, isLive, type ManagerView, newestSeen } from './view.ts'
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
 /**
- * The operator's override: the one way in which a server that is not the last serving member may seed a
- * chain. What only the replaced members held is lost. A reset is refused while a member is alive, because
- * that member may hold more, and may still answer reads under its lease.
+ * Carries out an operator's reset. This is the only way to restore a chain from a server that was not among
+ * its last serving members. Data that only the replaced members had is lost. A reset is refused while a
+ * member is alive, because that member may have newer data, and may still answer reads under its lease.
  */
 export function resetChain(
   view: ManagerView,
@@ -33,8 +33,7 @@ export function resetChain(
     return { refused: `reset of ${chain}: member ${alive.server} is alive; stop or drain it instead` }
   const held = seed.holds[chain]
   const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NOTHING of it'
-  // The new epoch is beyond every epoch that anybody has seen, even where the coordinator's own memory was
-  // lost.
+  // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestSeen(server, chain))
   const lost = config ? config.members.map(({ server }) => server).join(', ') : 'nobody'
   return {

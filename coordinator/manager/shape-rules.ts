@@ -1,4 +1,4 @@
-/** Rules for a chain that is well, and has another shape than it should have. */
+/** Rules for a healthy chain that has too many members, or the wrong head. */
 import {
   type ChainConfig,
   headOf,
@@ -20,15 +20,15 @@ import {
 } from './chain-case.ts'
 import { leastNeeded } from './placement.ts'
 
-/** Whether all members serve, and nobody comes or goes. */
+/** Whether all members are serving, and no server is joining or leaving. */
 const isCalm = (chain: ChainCase): boolean =>
   chain.config.joining === null &&
   !someoneLeaves(chain) &&
   chain.config.members.every(({ serving }) => serving)
 
 /**
- * The first step of a leave from a chain that has more members than it should have. They leave one at a time,
- * and only when all members serve, so that enough of them go on serving.
+ * Asks a member to leave if the chain has more members than it should. Members leave one at a time, and only
+ * while all are serving, so that enough of them keep serving.
  */
 export function releaseSurplus(chain: ChainCase): Change | null {
   if (!isCalm(chain)) return null
@@ -38,15 +38,15 @@ export function releaseSurplus(chain: ChainCase): Change | null {
   return release(chain, leastNeeded(chain, staying), `is not needed, because ${wanted} members are wanted`)
 }
 
-/** Whether a joiner of a complete chain is to replace a member, to even out work. */
+/** Whether a server is joining a full chain in order to replace a member, for load balancing. */
 export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
   const newcomer: Member = { ...joiner, serving: true, leaving: false }
   return isBalancing(chain.view) && leastNeeded(chain, [...stayingMembers(chain), newcomer]) !== newcomer
 }
 
 /**
- * Makes another member the head, by order of an operator: the chain rotates until that member is the first.
- * It waits for a move of slots, in which the head appends entries for the other chain.
+ * Makes another member the head, by order of an operator. The chain rotates until that member is first. This
+ * waits for any slot move, because the head appends entries for the other chain during a move.
  */
 // Rule: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {
@@ -62,8 +62,9 @@ export function moveHead(chain: ChainCase): Change | null {
 }
 
 /**
- * Makes the head the tail once it has yielded. All members must have heard that it yields, so that none of
- * them misses a rotation and sees two rotations at once. Every other change ends the yielding, too.
+ * Makes the head the tail once it has yielded. All members must first have seen the yielding configuration,
+ * so that none of them misses a rotation and then sees two at once. Any other change of the configuration
+ * also ends the yielding.
  */
 export function rotateChain(chain: ChainCase): Change | null {
   const { config, state, view } = chain
@@ -85,7 +86,7 @@ export function rotateChain(chain: ChainCase): Change | null {
   return null
 }
 
-/** Says why a server cannot be made the head of a chain; null: it can. */
+/** Returns the reason why a server cannot become the head of a chain, or null if it can. */
 export function whyNotHead(config: ChainConfig, server: ServerId): string | null {
   const member = memberOf(config, server)
   if (member === null || !member.serving || member.leaving)

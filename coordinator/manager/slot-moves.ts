@@ -1,7 +1,7 @@
 /**
- * Moves slots between chains as operators have ordered it (ARCHITECTURE §3.4). The chains copy the keys by
- * themselves. The planner begins a move and ends it, each time with the configurations of both chains in one
- * transaction, so a slot always belongs to exactly one of them.
+ * Moves slots between chains, as operators have ordered (ARCHITECTURE §3.4). The chains copy the keys
+ * themselves. The planner only starts and ends a move. Each time it writes the configurations of both chains
+ * in one transaction, so a slot always belongs to exactly one chain.
  */
 
 import { type ChainConfig, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
@@ -37,7 +37,7 @@ interface Known {
   readonly expectedVersion: number
 }
 
-/** One move at a time: the next one begins when it has ended. */
+/** Plans the next step for the slots. Only one move runs at a time. */
 export function planSlots(view: ManagerView): SlotPlan {
   const chains = new Map<ChainId, Known>()
   for (const [chain, { config, dataVersion }] of view.chains)
@@ -82,8 +82,8 @@ const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): 
   !removed && isWanted(options, chain)
 
 /**
- * Returns an order for the slots of unwanted chains: they go to the chain that has the fewest. It counts only
- * if the operator's orders were lost, or have left some out.
+ * Returns an order that moves the slots of unwanted chains to the chain with the fewest slots. It matters
+ * only if the operator's orders were lost, or left out some slots.
  */
 function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
@@ -94,15 +94,16 @@ function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slo
   return slots.length === 0 || least === undefined ? [] : [{ name: 'left-behind', to: least.chain, slots }]
 }
 
-/** Returns why slots cannot move in this cluster now; null: they can. */
+/** Returns the reason why slots cannot move in this cluster, or null if they can. */
 export function whySlotsStay({ options }: ManagerView): string | null {
   if (supports(PROTOCOLS[options.replication], 'slot-moves')) return null
   return `slots only move between chains, and this cluster has --replication ${options.replication}`
 }
 
 /**
- * Returns which member has not heard yet how the last move ended; null: all have. A scan tells by the number
- * of each chain's last move whether it has missed keys. The next move could hide a member that lags behind.
+ * Returns a message if a member has not yet seen the end of the last move, otherwise null. A scan uses the
+ * number of each chain's last move to detect that it has missed keys. If the next move began now, a scan
+ * might not detect a lagging member.
  */
 function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
@@ -151,8 +152,9 @@ function goOn(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, move: Slot
 }
 
 /**
- * Returns how a move has ended if one of the two chains has left it already. Both configurations are written
- * together, so this only happens after a recovery, which may find a newer configuration of one chain.
+ * If one of the two chains has already finished a move, returns how it ended. Both configurations are written
+ * together, so this happens only after a recovery, which may find a newer configuration for one of the
+ * chains.
  */
 function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
@@ -162,9 +164,9 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
 }
 
 /**
- * Whether every member of both chains has the slots on its disk, as they were when the old chain gave them
- * up. It counts only if the old chain has the same configuration as then: in between, its members may have
- * forgotten in a power cut that they had given up anything, and have gone on.
+ * Whether every member of both chains has stored the handover of the slots on its disk. The reports count
+ * only if the old chain's epoch has not changed since the handover. Otherwise its members may have lost the
+ * handover in a power cut, and accepted more writes.
  */
 // Rule: moved-before-whole
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
@@ -177,14 +179,15 @@ const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: Sl
     }),
   )
 
-/** Notes how far a watch has to read the old chain, in case that the chain is removed later. */
+/** Records how far a watch must read the old chain, in case that chain is removed later. */
 function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {
   if (lastMoveOf(from) >= move.number) return from
   const { took } =
     view.chains
       .get(move.to)
       ?.reports.find((one) => one.took?.move === move.number && one.took.epoch === from.epoch) ?? {}
-  // After a recovery nobody may know it. Then no watch can be sure that it has seen everything.
+  // After a recovery the version may be unknown. Use a huge one, because no watch can be sure that it has
+  // seen everything.
   return { ...from, givenUpTo: took?.version ?? Number.MAX_SAFE_INTEGER - 1 }
 }
 

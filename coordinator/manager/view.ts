@@ -4,22 +4,20 @@ import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.
 import type { SlotRange } from '../../protocol/slots.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
-/**
- * An operator's order in the chain's `reset` znode: this server is to seed the chain with whatever it holds.
- */
+/** An operator's order in the chain's `reset` znode: restart the chain from whatever data this server has. */
 export interface ResetOrder {
   readonly server: ServerId
-  /** The incarnation that the operator looked at; null = whichever is registered. */
+  /** The incarnation that the operator inspected, or null for any incarnation. */
   readonly incarnation: Incarnation | null
 }
 
 /**
- * When a drained server leaves a chain: once the chain has all its members without it, or at once, if only
- * somebody else serves.
+ * When a drained server leaves a chain. `once-replaced`: when the chain has enough members without it.
+ * `at-once`: as soon as any other member is serving.
  */
 export type DrainOrder = 'once-replaced' | 'at-once'
 
-/** An operator's order: these slots are to belong to that chain. */
+/** An operator's order to move `slots` to the chain `to`. */
 export interface SlotOrder {
   /** Name of its znode. */
   readonly name: string
@@ -27,35 +25,31 @@ export interface SlotOrder {
   readonly slots: readonly SlotRange[]
 }
 
-/**
- * What operators have ordered to be done once. An order ends when the manager has carried it out or refused
- * it.
- */
+/** One-time orders of operators. An order is deleted when the manager has carried it out or refused it. */
 export interface Orders {
-  /** The server that each of these chains is to have as its head. */
+  /** The requested head of each chain. */
   readonly heads: ReadonlyMap<ChainId, ServerId>
-  /** Whether members are to be moved until the work of all servers is even. */
+  /** Whether to move members until the load of all servers is balanced. */
   readonly balance: boolean
 }
 
 export const NO_ORDERS: Orders = { heads: new Map(), balance: false }
 
 export interface ChainView {
-  /** Null where there is none yet, or where the znode holds something that is no configuration. */
+  /** The configuration, or null if there is none yet or the znode's content is invalid. */
   readonly config: ChainConfig | null
-  /** The cluster that the znode names. Null or absent: it names none. */
+  /** The cluster id stored in the znode, if there is one. */
   readonly owner?: string | null
-  /** dataVersion of the config znode; -1 = there is no such znode. */
+  /** dataVersion of the configuration's znode, or -1 if that znode does not exist. */
   readonly dataVersion: number
   readonly reports: readonly ReplicaReport[]
   readonly reset: ResetOrder | null
 }
 
 /**
- * The cluster as the manager sees it. The servers are never older than the configurations: a member whose
- * incarnation is not registered *now* was registered when it was admitted, so its session has ended since,
- * and a incarnation that has ended never comes back. The other way round, a server that was admitted a moment
- * ago would look dead.
+ * The cluster as the manager sees it. `servers` is never older than the configurations. So if a member's
+ * incarnation is not registered, its session has expired since it was admitted, and that incarnation will
+ * never return. If `servers` were older, a member that was just admitted would look dead.
  */
 export interface ManagerView {
   /** The time of the manager's monotonic clock. */
@@ -68,8 +62,9 @@ export interface ManagerView {
   readonly drains: ReadonlyMap<ServerId, DrainOrder>
   readonly orders: Orders
   /**
-   * Registered servers that have not renewed their registration since the last server came or went. A living
-   * server renews it at once then, so one that stays silent may have died in the same moment.
+   * Registered servers that have not renewed their registration since any server last registered or
+   * unregistered. A live server renews at once after such an event, so a silent server may have died at the
+   * same moment.
    */
   readonly silent: ReadonlySet<ServerId>
   /** Orders to move slots, the oldest first. Absent: there are none. */
@@ -100,7 +95,7 @@ export type ProposalStep =
 interface ConfigWrite {
   readonly chain: ChainId
   readonly config: ChainConfig
-  /** The dataVersion that the config znode must still have; -1 = it must not exist. */
+  /** The dataVersion that the configuration's znode must still have, or -1 if it must not exist. */
   readonly expectedVersion: number
 }
 
@@ -109,7 +104,7 @@ export interface Proposal extends ConfigWrite {
   /** The configuration of a second chain, to be written in the same transaction. */
   readonly pair?: ConfigWrite
   readonly step: ProposalStep
-  /** A sentence that tells the story. */
+  /** A sentence that explains the change to operators. */
   readonly reason: string
 }
 
@@ -121,7 +116,7 @@ export interface ChainNote {
 export interface Plan {
   /** Each chain has at most one proposal. */
   readonly proposals: readonly Proposal[]
-  /** Chains that need something which the planner cannot give them. */
+  /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainNote[]
   /** Chains that have all their members, but in fewer zones than there could be. */
   readonly misplaced: readonly ChainNote[]
@@ -135,12 +130,12 @@ export interface Plan {
   readonly isBalanced: boolean
 }
 
-/** When a server may join a chain again. */
+/** The earliest time at which a server may join a chain again. */
 interface Backoff {
   readonly untilMs: Millis
   /**
-   * Applies while one member carries the chain alone: a server that was demoted for a suspicion may be well,
-   * and a second copy matters more.
+   * Used instead of `untilMs` while the chain has only one serving member. A server that was demoted on
+   * suspicion may be healthy, and a second copy of the data matters more.
    */
   readonly whileAloneMs: Millis
 }
@@ -149,8 +144,8 @@ interface Backoff {
 export interface PlannerState {
   readonly limits: PlannerLimits
   /**
-   * While chains are missing: since when there have been servers, how many there are, and since when that
-   * many.
+   * While chains are still to be created: when the first server was seen, the number of servers, and when
+   * that number last changed.
    */
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
@@ -159,17 +154,17 @@ export interface PlannerState {
   readonly missingSinceMs: Map<ChainId, number>
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
-  /** `chain/by/suspect` -> since when. */
+  /** When each suspicion was first seen. The key is `chain/by/suspect`. */
   readonly suspicions: Map<string, number>
-  /** `chain/server` -> not to join before. */
+  /** When each server may join a chain again. The key is `chain/server`. */
   readonly backoffs: Map<string, Backoff>
   /** When a demoted member was last seen leaving. */
   readonly demotions: Map<ChainId, number>
-  /** The member that each chain was asked to do without, although nothing is wrong with it. */
+  /** For each chain, the member that was asked to leave without a backoff (see `release`). */
   readonly releases: Map<ChainId, ServerId>
-  /** Since when each chain has had a head that is to yield. */
+  /** When each chain's head was asked to yield. */
   readonly yieldingSinceMs: Map<ChainId, number>
-  /** Until when each chain that has failed to rotate does not try again. */
+  /** For each chain whose rotation was aborted, the earliest time of the next attempt. */
   readonly rotationBackoffs: Map<ChainId, number>
 }
 
@@ -191,30 +186,30 @@ export const isDraining = (view: ManagerView, server: ServerId) =>
   view.drains.has(server) || view.servers.get(server)?.draining === true
 
 /**
- * Whether the server holds data of another cluster. Then nothing of it may be touched, whatever it has
- * registered for.
+ * Whether the server holds data of another cluster. Such a server must not be used, although it has
+ * registered here.
  */
 export const isOfOtherCluster = ({ options }: ManagerView, { clusterId }: ServerRegistration): boolean =>
   clusterId !== undefined && clusterId !== options.clusterId
 
 /**
- * The time within which the session of a dead server ends. Servers that run have the length from when their
- * sessions began, although an operator may have changed it since.
+ * The longest time until a dead server's session expires. A running server keeps the timeout that its session
+ * began with, even if an operator has changed the setting since.
  */
 export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
   Math.max(options.sessionTimeoutMs, ...[...servers.values()].map((server) => server.sessionTimeoutMs ?? 0))
 
-/** Whether the manager is so new that servers may not have renewed their registrations yet. */
+/** Whether the manager was elected so recently that servers may not have renewed their registrations yet. */
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
 
-/** Whether a member's session is alive, and it is still the incarnation that was admitted. */
+/** Whether a member's server is registered, in the same incarnation that was admitted to the chain. */
 export const isLive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
 ) => view.servers.get(who.server)?.incarnation === who.incarnation
 
-/** The newest epoch of a chain that this server knows of; 0: it knows of none. */
+/** The newest epoch of a chain that this server has seen, or 0 if it has seen none. */
 export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>
   Math.max(holds[chain]?.epoch ?? 0, seen?.[chain] ?? 0)
 
@@ -224,7 +219,7 @@ export const isOutdated = ({ servers, chains }: ManagerView): boolean =>
     [...chains].some(([chain, { config }]) => config !== null && newestSeen(server, chain) > config.epoch),
   )
 
-/** Returns the report of this incarnation about this epoch. Every other report is void (trap 14). */
+/** Returns the report of this incarnation for this epoch. All other reports must be ignored (trap 14). */
 export const validReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,
@@ -235,7 +230,9 @@ export const validReport = (
       report.server === who.server && report.incarnation === who.incarnation && report.epoch === config.epoch,
   ) ?? null
 
-/** Order of ids and of tuples, the same on every machine (`localeCompare` is not). */
+/**
+ * Compares two tuples element by element. Unlike `localeCompare`, it gives the same order on every machine.
+ */
 export function compareKeys(a: readonly (number | string)[], b: readonly (number | string)[]): number {
   for (const [i, x] of a.entries()) {
     const y = b[i]

@@ -1,4 +1,4 @@
-/** Evens out chains by what their slots weigh: bytes, or requests. */
+/** Balances chains by the weight of their slots, measured in bytes or in requests. */
 import type { ChainId } from '../../protocol/ids.ts'
 import { joinRanges, type SlotRange, sumOver } from '../../protocol/slots.ts'
 
@@ -16,7 +16,9 @@ interface Scale {
 
 /** A move is not worth its cost if its two chains differ by less than this share of the mean. */
 const TOLERANCE = 0.1
-/** Each slot that a move leaves out cuts a range in two, and every client has to know all ranges. */
+/**
+ * How many slots a move may skip. Each skipped slot splits a range, and every client must know all ranges.
+ */
 const HOLES_MAX = 3
 
 /**
@@ -52,7 +54,10 @@ export function evenWeights(
     )
 }
 
-/** Shifts the giver's last slots until one of the two chains is at the mean. Too heavy slots are left out. */
+/**
+ * Moves the giver's last slots to the taker until one of the two chains reaches the mean. Slots that are too
+ * heavy are skipped.
+ */
 function shift(giver: Scale, taker: Scale, mean: number, weights: readonly number[]): SlotRange[] {
   const taken: number[] = []
   let [count, holes] = [0, 0]
@@ -64,7 +69,7 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
       if (++holes > HOLES_MAX) break
       continue
     }
-    // Empty slots go along only where they keep a range in one piece.
+    // An empty slot is moved only if that keeps a range contiguous.
     taken.push(slot)
     if (weight > 0) count = taken.length
     giver.weight -= weight
