@@ -1,4 +1,4 @@
-/** A manager's candidacy in the election, for as long as one session lasts. */
+/** One manager's part in the leader election. It lasts for one session. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { becomeLeader } from '../../client/recipes/election.ts'
@@ -8,14 +8,17 @@ import { PATHS } from '../../runtime/cluster-znodes.ts'
 interface CandidacyOptions {
   readonly client: CoordinatorClient
   readonly name: string
-  /** Hears that `leads` may have another result now. */
+  /** Called when `leads` may return a different result. */
   readonly onChange: () => void
   readonly onBug: (error: unknown) => void
 }
 
 export class Candidacy {
   readonly #options: CandidacyOptions
-  /** The znode that holds the office, or why the election failed; null: this manager is no candidate. */
+  /**
+   * The election znode that we hold, or the error that ended the election. Null if this manager is not a
+   * candidate.
+   */
   #state: HeldZnode | CoordinatorError | 'waiting' | null = null
   #hasFailed = false
 
@@ -24,9 +27,9 @@ export class Candidacy {
   }
 
   /**
-   * Tells whether this manager leads. If it does not, it waits in the background until it is elected.
+   * Returns whether this manager is the leader. If it is not, it waits in the background to be elected.
    *
-   * @throws {CoordinatorError} once for each election that has failed. The next call begins another one.
+   * @throws {CoordinatorError} once for each failed election. The next call starts a new one.
    */
   leads(): boolean {
     const state = this.#state
@@ -38,7 +41,8 @@ export class Candidacy {
     }
     if (state?.signal.aborted === false) return true
     this.#state = 'waiting'
-    // The znode of a lost office may still exist, and would block every later candidate.
+    // After losing the leadership, delete our old znode first. It may still exist, and would block every
+    // later candidate.
     const next = state === null ? this.#stand() : state.release().then(() => null)
     const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
       this.#state = outcome
@@ -48,7 +52,10 @@ export class Candidacy {
     return false
   }
 
-  /** The manager keeps its office while it is cut off, because it acts only by writes of this session. */
+  /**
+   * Becomes a candidate. The manager stays leader while it is disconnected. That is safe, because it acts
+   * only through writes of this session.
+   */
   async #stand(): Promise<HeldZnode> {
     const { client, name, onChange } = this.#options
     if (this.#hasFailed) await leaveLine(client)
@@ -58,7 +65,10 @@ export class Candidacy {
   }
 }
 
-/** Deletes this session's candidates. The recipe cannot do that while an access list keeps it out. */
+/**
+ * Deletes this session's leftover election znodes. The recipe could not delete them if an ACL denied it at
+ * that time.
+ */
 async function leaveLine(client: CoordinatorClient): Promise<void> {
   if ((await client.exists(PATHS.manager)) === null) return
   for (const name of await client.getChildren(PATHS.manager)) {

@@ -1,4 +1,4 @@
-/** Orders chains to be added or removed, and slots to be moved. The manager carries it out. */
+/** Writes an operator's orders to add or remove chains and to move slots. The manager carries them out. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { type ClusterOptions, isWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -17,8 +17,8 @@ export const slotOrderStep = (order: Omit<SlotOrder, 'name'>): MultiStep => ({
 })
 
 /**
- * Orders that the cluster has `count` chains with equally many slots. It is one transaction, so whoever gives
- * the order may end at any time.
+ * Orders the cluster to have `count` chains with equal numbers of slots. The order is one transaction, so the
+ * caller may crash at any time.
  *
  * @returns the chains that the cluster is to have.
  */
@@ -31,7 +31,7 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
     chosen = chooseChains(options, znodes, count)
     for (const chain of chosen) {
       const version = znodes.get(chain)?.dataVersion
-      // The manager may be about to remove a chain that is wanted again.
+      // Check the chain's version: the manager may be about to remove this chain, which is now wanted again.
       if (version !== undefined && !isWanted(options, chain))
         steps.push({ type: 'check', path: chainPath(chain), version })
     }
@@ -47,7 +47,7 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
 }
 
 /**
- * Keeps chains with slots before those without, and older ones before newer ones. New chains get new names.
+ * Chooses `count` chains. It prefers chains that have slots, then older chains. New chains get unused names.
  */
 function chooseChains(
   { chainCount }: ClusterOptions,

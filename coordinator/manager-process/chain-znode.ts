@@ -5,13 +5,13 @@ import { chainPath } from '../../runtime/cluster-znodes.ts'
 
 export interface ChainZnode {
   readonly chain: string
-  /** Null where the znode holds no configuration. */
+  /** The configuration, or null if the znode holds no valid one. */
   readonly config: ChainConfig | null
   /** dataVersion of the znode. */
   readonly dataVersion: number
 }
 
-/** Null where there is no such chain. */
+/** Reads a chain's znode. Returns null if there is no such chain. */
 export async function readChain(client: CoordinatorClient, chain: string): Promise<ChainZnode | null> {
   try {
     const { data, stat } = await client.getData(chainPath(chain))

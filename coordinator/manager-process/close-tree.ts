@@ -1,21 +1,21 @@
-/** Closes a tree that everybody could write before the cluster had a secret. */
+/** Restricts the ACLs of a tree that everybody could write before the cluster had a secret. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 
 interface ClosedTree {
-  /** Number of znodes that were open, or that others could use besides. */
+  /** Number of znodes whose ACL was changed, because it gave access to other clients. */
   readonly closed: number
-  /** Znodes that keep their access list, because it does not let this client change it. */
+  /** Znodes whose ACL could not be changed, because it denies this client. */
   readonly refused: readonly string[]
 }
 
 /**
- * Gives this znode and every znode below it this access list. It works from the top down: unauthenticated
- * clients can create nothing below a closed znode, so that none of theirs is overlooked. Where nothing has to
- * be changed, it only looks.
+ * Sets this ACL on a znode and on every znode below it. It works from the top down: other clients cannot
+ * create children under a restricted znode, so no znode is missed. A znode that already has the ACL is only
+ * read.
  *
- * @throws {CoordinatorError} the connection broke: what was done stays done.
+ * @throws {CoordinatorError} if the connection broke. Changes made so far are kept.
  */
 export async function closeTree(
   client: CoordinatorClient,
@@ -32,11 +32,11 @@ export async function closeTree(
         closed++
       }
       const names = await client.getChildren(path)
-      // All at once: a manager that has just been elected has other work to do.
+      // Handle the children in parallel, because a newly elected manager has other work waiting.
       await Promise.all(names.map((name) => close(`${path}/${name}`)))
     } catch (error) {
       if (isCoordinatorError(error, 'NO_AUTH')) refused.push(path)
-      else if (!isCoordinatorError(error, 'NO_NODE')) throw error // gone meanwhile
+      else if (!isCoordinatorError(error, 'NO_NODE')) throw error // NO_NODE: deleted meanwhile
     }
   }
   await close(top)

@@ -1,4 +1,4 @@
-/** Reads and writes `/catenary/cluster`. Everything else that a manager writes rests on this znode. */
+/** Reads and writes `/catenary/cluster`. Everything else that a manager writes depends on this znode. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
@@ -11,9 +11,10 @@ export interface FoundCluster {
 }
 
 /**
- * @param onChange - called once, when the znode has changed or is gone. It is not called when a missing znode
+ * Reads the cluster's options.
+ * @param onChange - called once, when the znode changes or is deleted. It is not called when a missing znode
  * is created.
- * @returns null where the znode is missing; `options` is null where it holds no cluster options.
+ * @returns null if the znode is missing. `options` is null if the znode holds no valid options.
  */
 export async function readCluster(
   client: CoordinatorClient,
@@ -28,9 +29,7 @@ export async function readCluster(
   }
 }
 
-/**
- * Writes the options of a new cluster. @returns false: another manager was faster, and the first one decides.
- */
+/** Writes the options of a new cluster. Returns false if another manager has written its options first. */
 export async function createCluster(client: CoordinatorClient, options: ClusterOptions): Promise<boolean> {
   await ensureFolders(client)
   try {
@@ -53,9 +52,9 @@ export async function ensureFolders(client: CoordinatorClient): Promise<void> {
  * Changes the options of a cluster while it serves. Manager and servers watch the znode, so they follow at
  * once. Fields that this version does not know stay as they are.
  *
- * @param change - computes the new values from the present ones. It may be called several times. What it
- * adds to `more` is done in the same transaction.
- * @returns the options that hold from now on.
+ * @param change - computes the new values from the present ones. It may be called several times. Steps that
+ * it adds to `more` run in the same transaction.
+ * @returns the options after the change.
  */
 export async function changeCluster(
   client: CoordinatorClient,
@@ -80,7 +79,7 @@ export async function changeCluster(
       ])
       return { ...options, ...changed }
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // somebody else has changed them meanwhile
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // BAD_VERSION: a concurrent change, so retry
     }
   }
 }

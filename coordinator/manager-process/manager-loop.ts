@@ -1,7 +1,7 @@
 /**
- * The manager at work: it stands for election, mirrors the tree, lets the planner decide, and writes by
- * compare-and-set. The chains do not depend on it for their safety: an old view, two leaders at once or a
- * lost reply can only make a write fail (ARCHITECTURE §4).
+ * The manager's main loop. It takes part in the election, keeps a copy of the tree, runs the planner, and
+ * writes the planner's proposals by compare-and-set. The safety of the chains does not depend on this loop: a
+ * stale view, two leaders at once or a lost reply can only make a write fail (ARCHITECTURE §4).
  */
 
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
@@ -47,41 +47,42 @@ export interface ManagerOptions {
   readonly name: string
   /** The content for `/catenary/cluster`, if that znode does not exist yet. */
   readonly options: Omit<ClusterOptions, 'clusterId'>
-  /** Limits other than the usual ones, for tests. */
+  /** Overrides of the default limits, for tests. */
   readonly limits?: Partial<PlannerLimits>
   /**
-   * The manager plans after every change. While time alone may bring something about, such as the end of a
-   * suspicion, a backoff or a grace period, it also plans this often. Default: 250.
+   * The manager plans after every change of the tree. While a timer is running, such as a suspicion, a
+   * backoff or a grace period, it also plans at this interval. Default: 250.
    */
   readonly roundEveryMs?: number
 }
 
 interface ManagerPorts extends ControlPorts {
-  /** A name that no other cluster has or had. */
+  /** Returns a cluster id that no other cluster has ever had. */
   readonly newClusterId: () => string
-  /** The access list of the cluster's znodes; null: everybody may do everything. */
+  /** The ACL for the cluster's znodes, or null if everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
 }
 
 export interface Manager {
-  /** Gives the office up at once: the next candidate takes over. */
+  /** Stops the manager and gives up the leadership at once, so that the next candidate takes over. */
   stop(): Promise<void>
   status(): ManagerStatus
 }
 
 const ROUND_EVERY_MS = 250
 /**
- * A manager that only waits for changes looks this many times less often, because it is told of each change.
+ * While no timer is running, the planning interval is this many times longer. Watches still report every
+ * change.
  */
 const REST_ROUNDS = 20
 
-/** Time before the next session, after one has led to another cluster. */
+/** Pause before opening a new session, after the last one reached the coordinators of another cluster. */
 const OTHER_CLUSTER_MS = 1000
 
 /** Number of refused znodes that a log line names. */
 const REFUSED_SHOWN = 10
 
-/** The condition that begins the next round. */
+/** What the manager waits for before its next round. */
 type Until = 'time passes' | 'something changes'
 
 /** State that belongs to one session, and ends with it. */
@@ -91,9 +92,9 @@ interface Term {
   /** The cluster's options, as this session has last seen them. */
   cluster: FoundCluster | null
   isClusterStale: boolean
-  /** Whether the tree is as closed as it should be. */
+  /** Whether the tree's ACLs have been restricted in this session (see `closeTree`). */
   isTreeClosed: boolean
-  /** The content of `/catenary/notes`, as far as this session knows; null: it does not know. */
+  /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
   /** Set while this manager leads. */
   office: { readonly electedAtMs: number; readonly state: PlannerState } | null
@@ -108,10 +109,10 @@ export class ManagerLoop implements Manager {
   #client: CoordinatorClient
   readonly #done: Promise<void>
   #term: Term | null = null
-  /** The cluster that this manager began with: it manages no other one, and founds no second one. */
+  /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
   readonly #pace: Pace
-  /** True: something may have changed that this session was not told of, because it was cut off or is new. */
+  /** True if the copy of the tree may have missed changes, because the session is new or was disconnected. */
   #isBehind = true
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
@@ -125,7 +126,7 @@ export class ManagerLoop implements Manager {
     this.#logger = ports.logger
     this.#pace = new Pace(ports.timers)
     this.#client = this.#openSession()
-    // Coordinator errors end a round. Anything else is a bug, an invariant's violation above all.
+    // A coordinator error only ends a round. Any other error is a bug, such as a violated invariant.
     this.#done = this.#run().catch(ports.onBug)
   }
 
@@ -193,7 +194,10 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  /** This can happen even before the election: a candidate is a znode, too. */
+  /**
+   * Handles a quota that blocks our writes. This can happen even before the election, because a candidate
+   * creates a znode.
+   */
   async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
     const { treeAcl } = this.#ports
     if (treeAcl === null)
@@ -201,7 +205,7 @@ export class ManagerLoop implements Manager {
     try {
       await this.#guardQuota(treeAcl)
     } catch (error) {
-      if (!isCoordinatorError(error)) throw error // the next round meets the quota again
+      if (!isCoordinatorError(error)) throw error // the next round tries again
     }
   }
 
@@ -218,10 +222,10 @@ export class ManagerLoop implements Manager {
       term.notes = null
       this.#waiting = []
       this.#misplaced = []
-      return 'something changes' // the candidate before this one is watched
+      return 'something changes' // a watch reports when the previous candidate leaves
     }
     if (!term.office) {
-      // What the last manager wrote may not have reached this member yet.
+      // The previous manager's writes may not have reached our coordinator yet.
       this.#isBehind = true
       const state = newPlannerState(this.#options.limits)
       term.office = { electedAtMs: this.#ports.timers.nowMs(), state }
@@ -231,7 +235,7 @@ export class ManagerLoop implements Manager {
     return await this.#planAndWrite(term, term.office, cluster)
   }
 
-  /** Runs once a term: closes the znodes that were open before there was a secret. */
+  /** Runs once per session: restricts the ACLs of znodes that were open before the cluster had a secret. */
   async #closeTree(term: Term): Promise<void> {
     const { treeAcl } = this.#ports
     if (term.isTreeClosed || treeAcl === null) return
@@ -279,12 +283,12 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Reads the options of the cluster, or writes them if nobody has. A manager that has had a cluster founds
-   * no other one: if its coordinators come back empty, servers that have just been started would get the
-   * chains while the servers with the data are still on their way.
+   * Reads the cluster's options, or creates them if they do not exist. A manager that has already seen a
+   * cluster never creates another one. Otherwise, if its coordinators came back empty, new empty servers
+   * could get the chains before the servers with the data have reconnected.
    */
   async #findCluster(term: Term): Promise<FoundCluster | null> {
-    let hasChanged = false // perhaps while the rest of this is under way
+    let hasChanged = false // the watch may fire while this method is still running
     const found = await readCluster(this.#client, () => {
       hasChanged = true
       term.isClusterStale = true
@@ -298,13 +302,13 @@ export class ManagerLoop implements Manager {
       )
       return null
     }
-    // What this session has seen before stays in force while somebody corrects the znode.
+    // If the znode is invalid, keep the last valid options until an operator corrects it.
     const options = found.options ?? term.cluster?.options
     if (found.options === null)
       this.#complain(`${PATHS.cluster} holds no cluster options; correct or delete it`)
     if (options === undefined) return null
-    // An operator may write the tree anew while a session lasts. A new session may be one with other
-    // coordinators.
+    // Within a session, another cluster id means that an operator has rewritten the tree. In a new session,
+    // it may mean that we reached the coordinators of another cluster.
     const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
     if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
     await ensureFolders(this.#client)
@@ -322,8 +326,8 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Nothing was written there. The next session may find the coordinators of our own cluster at another
-   * address.
+   * Closes a session with another cluster's coordinators, where we have written nothing. The next session may
+   * reach our own coordinators at another address.
    */
   async #leaveOtherCluster(known: string, other: string): Promise<null> {
     this.#complain(
@@ -343,7 +347,7 @@ export class ManagerLoop implements Manager {
   ): Promise<Until> {
     await this.#catchUp()
     const tree = ownPart(await term.mirror.refresh(), cluster.options)
-    // The session may have ended while this was read: then somebody else is in office.
+    // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#ports.timers.nowMs())
     const view = { ...tree, options: cluster.options, nowMs, electedAtMs: asMillis(office.electedAtMs) }
@@ -351,7 +355,7 @@ export class ManagerLoop implements Manager {
     this.#tell(next)
     this.#pace.isUrgent =
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
-    // All at once: requests are pipelined, and the chains do not depend on each other.
+    // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
       ...next.proposals.map((proposal) => this.#write(proposal, cluster)),
       ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
@@ -364,10 +368,10 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * After an outage, a session hears of missed changes only some time after it is connected again. Until then
-   * the whole copy of the tree looks clean, however old it is. Not everything is written by compare-and-set
-   * on what it was planned from: a chain could be created with members that are long gone. The missed events
-   * come before the reply to a `sync`, which also brings a coordinator up to date.
+   * Syncs with the coordinators after an outage. A reconnected session receives its missed watch events only
+   * after a while. Until then the copy of the tree looks current, however old it is. Compare-and-set does not
+   * protect every write: a new chain could be created with members that died long ago. The missed events
+   * arrive before the reply to a `sync`, which also brings our coordinator up to date.
    */
   async #catchUp(): Promise<void> {
     while (this.#isBehind) {
@@ -401,8 +405,8 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Writes notes for operators and their tools, which do not know who the manager is, and do not have its
-   * log.
+   * Publishes why chains are waiting. Operators and their tools read this, because they do not know which
+   * manager leads and cannot see its log.
    */
   async #writeNotes(term: Term, notes: readonly ChainNote[]): Promise<void> {
     const json = notesToJson(notes)
@@ -445,13 +449,13 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  /** Logs a problem once, not four times a second. */
+  /** Logs a problem once, not in every round. */
   #complain(problem: string): void {
     if (problem !== this.#problem) this.#logger.error(problem)
     this.#problem = problem
   }
 
-  /** Logs each new reason once, not four times a second. */
+  /** Logs each new reason once, not in every round. */
   #tell({ waiting, misplaced }: Pick<Plan, 'waiting' | 'misplaced'>): void {
     const told = new Set([...this.#waiting, ...this.#misplaced].map(({ reason }) => reason))
     for (const { chain, reason } of [...waiting, ...misplaced])

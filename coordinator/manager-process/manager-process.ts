@@ -11,19 +11,19 @@ import type { ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
 import { unreadyReason } from './status.ts'
 
-/** @throws where the http port is taken. */
+/** @throws if the http port is in use. */
 export async function startManagerProcess(
   options: ManagerOptions & {
     readonly logger: Logger
     readonly http: Address
-    /** The secret of the cluster; null: it has none. Default: null. */
+    /** The secret of the cluster. Default: null, no secret. */
     readonly secret?: ClusterSecret | null
     /**
-     * The secret before this one. The tree is closed by it until this process's manager has given the tree to
-     * the new one. Default: null.
+     * The previous secret. It gives access to the tree until this process's manager has changed the ACLs to
+     * the new secret. Default: null.
      */
     readonly formerSecret?: ClusterSecret | null
-    /** Null: the http listener is unencrypted. Default: null. */
+    /** TLS files for the http listener. Default: null, no encryption. */
     readonly tls?: TlsFiles | null
   },
 ): Promise<{ stop(): Promise<void> }> {
@@ -47,7 +47,7 @@ export async function startManagerProcess(
       certificates: guard.certificates,
       tls,
       status,
-      unhealthy: () => null, // a bug ends the process
+      unhealthy: () => null, // always healthy: a bug would end the process
       unready: () => unreadyReason(status()),
       metrics: async () => {
         const { managerMetrics } = await import('./metrics.ts')

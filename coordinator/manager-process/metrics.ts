@@ -8,7 +8,7 @@ interface ManagerView {
   readonly status: { readonly manager: ManagerStatus | null }
 }
 
-/** A number of the manager; null if there is none. */
+/** Defines a gauge of the manager. It has no value if this process runs no manager. */
 const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
   gauge(name, help, ({ status: { manager } }: ManagerView) => (manager === null ? null : value(manager)))
 

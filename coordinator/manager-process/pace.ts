@@ -1,11 +1,14 @@
 import type { Timers } from '../../protocol/timers.ts'
 
-/** Changes within this time are planned for together. */
+/** Changes that arrive within this time are handled in one round. */
 const GATHER_MS = 10
 
 /** Decides when the manager begins its next round: soon after a change, or when some time has passed. */
 export class Pace {
-  /** Whether clients wait for the next decision, so that no time is spent on gathering changes. */
+  /**
+   * Whether clients are waiting for the next decision. Then the next round starts without the `GATHER_MS`
+   * delay.
+   */
   isUrgent = false
   readonly #timers: Timers
   #isStopped = false

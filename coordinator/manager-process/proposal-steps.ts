@@ -8,12 +8,12 @@ import type { FoundCluster } from './cluster-znode.ts'
 export function stepsOf(proposal: Proposal, { options, version }: FoundCluster): MultiStep[] {
   const { chain, config, expectedVersion, pair, step, reason } = proposal
   const path = chainPath(chain)
-  // The reason is for people who read the znode, and for the log of the chain's head. A configuration is
-  // read without it.
+  // The reason is stored for people who read the znode, and for the log output of the chain's head. It is not
+  // part of the configuration.
   const textOf = (one: ChainConfig) => JSON.stringify({ ...one, clusterId: options.clusterId, reason })
   const json = textOf(config)
-  // A version alone proves little: the same chain may have reached the same number in a tree that was made
-  // anew.
+  // Also check the cluster's znode. The chain's version alone is not enough: in a recreated tree, the chain's
+  // znode may have reached the same version.
   const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
   if (expectedVersion === -1)
     steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })

@@ -1,8 +1,8 @@
 /**
- * ZooKeeper lets everybody set quotas on every tree: `/zookeeper/quota` is open to the world. An
- * unauthenticated client who limits `/catenary` can stop everything that the cluster wants to write there. So
- * the cluster allows no quota on its tree, and keeps the znode for it closed. It uses only ZooKeeper's own
- * means, which Apache ZooKeeper has as well.
+ * In ZooKeeper any client may set a quota on any subtree, because `/zookeeper/quota` is open to all. A client
+ * that sets a quota on `/catenary` could block all of the cluster's writes there. So the cluster deletes such
+ * quotas, and restricts the ACL of the znode that would hold them. This uses only standard ZooKeeper
+ * operations, so it also works with Apache ZooKeeper.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -12,17 +12,17 @@ import { closeTree } from './close-tree.ts'
 const QUOTAS = '/zookeeper/quota'
 export const CLUSTER_QUOTA = `${QUOTAS}/catenary`
 /**
- * Name of the child that protects the znode: everybody may delete below `/zookeeper/quota`, but not a znode
- * that has a child.
+ * Name of a child that protects our quota znode. Any client may delete children of `/zookeeper/quota`, but
+ * not one that has a child itself.
  */
 const KEPT = 'kept'
-/** Number of tries: an unauthenticated client may delete the znode before it has its child. */
+/** Number of attempts. Another client may delete our quota znode before we have created its child. */
 const TRIES_MAX = 20
 
 interface GuardedQuota {
-  /** False: somebody else holds the znode, and may set limits. */
+  /** False if another client controls the quota znode, and so can set limits. */
   readonly isGuarded: boolean
-  /** Znodes of limits that somebody had set; they have been deleted. */
+  /** Names of the quota znodes that another client had created, and that we have deleted. */
   readonly deleted: readonly string[]
 }
 
@@ -48,8 +48,8 @@ export async function guardQuota(client: CoordinatorClient, acl: readonly Acl[])
 }
 
 /**
- * Creates a znode where it is missing. It looks first: an unauthenticated client may have closed the parent,
- * or limited it.
+ * Creates a znode if it is missing. It checks first, because another client's ACL or quota on the parent
+ * could make a needless `create` fail.
  */
 async function ensure(client: CoordinatorClient, path: string, acl: readonly Acl[]): Promise<void> {
   if ((await client.exists(path)) !== null) return

@@ -12,9 +12,9 @@ export const managerStatusSchema = v.object({
   cluster: v.nullable(clusterOptionsSchema),
   /** The reasons why chains waited in the last round. */
   waiting: v.array(chainNoteSchema),
-  /** Chains whose members share a zone although there are others. */
+  /** Chains whose members share a zone although other zones are available. */
   misplaced: v.array(chainNoteSchema),
-  /** The last configuration that this manager wrote. */
+  /** The reason for the last configuration that this manager wrote. */
   lastChange: v.nullable(v.string()),
   changes: v.number(),
 })

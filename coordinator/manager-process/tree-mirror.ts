@@ -2,12 +2,11 @@
  * The manager's copy of the tree. Each znode is read once, with a watch, and again only after the watch has
  * fired.
  *
- * The order of reading makes the copy safe to plan from: configurations, then servers, then the rest. The
- * coordinator delivers a watch event before any reply that reflects a later state. So once the configurations
- * have been read, every server that changed before them is known to have changed, and is read anew. A view of
- * the servers that is older than the configurations would show a member that was admitted a moment ago as
- * dead:
- * 1. The copy of the servers is made; n4 is not registered.
+ * The order of the reads makes the copy safe to plan from: first configurations, then servers, then the rest.
+ * The coordinator delivers a watch event before any reply that reflects a later state. So after the
+ * configurations are read, every server that changed earlier is marked as changed, and is read again. If the
+ * servers were older than the configurations, a new member could look dead:
+ * 1. The servers are read; n4 is not registered.
  * 2. n4 registers, joins, and becomes the tail, perhaps through another manager.
  * 3. The configuration is read, with n4 in it, and its version is current: the compare-and-set that drops n4
  *    would succeed.
@@ -39,7 +38,7 @@ type TreeView = Pick<ManagerView, 'chains' | 'servers' | 'drains' | 'orders' | '
 
 interface Cell<Value> {
   value: Value | null
-  /** Changed since it was read, or never read. */
+  /** Whether the znode has changed since it was read, or was never read. */
   dirty: boolean
 }
 
@@ -51,9 +50,9 @@ export class TreeMirror {
   readonly #onChange: () => void
   readonly #data = new Map<string, Cell<Znode>>()
   readonly #children = new Map<string, Cell<readonly string[]>>()
-  /** The parsed content of each znode. Mostly one znode has changed, and all others are as they were. */
+  /** Cache of each znode's parsed content. Usually only one znode has changed between two rounds. */
   readonly #said = new WeakMap<Znode, unknown>()
-  /** zxid of the last change in which a server came or went; null: it has to be read. */
+  /** zxid at which a server last registered or unregistered, or null if it must be read again. */
   #lastMoveZxid: number | null = null
   /** The result of the last refresh. */
   #view: TreeView | null = null
@@ -70,7 +69,8 @@ export class TreeMirror {
    */
   async refresh(): Promise<TreeView> {
     if (this.#view === null || this.isStale) {
-      // If this is cut short, the part that was read counts as clean, and the old view lacks it.
+      // Drop the old view first. If the read fails halfway, some cells are clean although the old view lacks
+      // their changes.
       this.#view = null
       this.#view = await this.#readTree()
     }
@@ -78,8 +78,8 @@ export class TreeMirror {
   }
 
   /**
-   * Whether something has changed since it was read. A znode that was missing also counts, because nobody
-   * tells when it is created.
+   * Whether any znode has changed since it was read. A missing znode also counts, because no watch reports
+   * its creation.
    */
   get isStale(): boolean {
     for (const { dirty } of this.#data.values()) if (dirty) return true
@@ -174,7 +174,7 @@ export class TreeMirror {
       .filter((report) => report !== null)
   }
 
-  /** Parses a znode once. Each znode is parsed in one way only. */
+  /** Parses a znode and caches the result. All calls for one znode must use the same parser. */
   #saidBy<Value>(znode: Znode, read: (json: string) => Value): Value {
     const known = this.#said.get(znode)
     if (known !== undefined) return known as Value
@@ -184,8 +184,8 @@ export class TreeMirror {
   }
 
   /**
-   * The names of the children, in byte order. Creates the parent where it is missing, but not the parent's
-   * parent: that was deleted.
+   * Returns the names of a znode's children, in byte order. A missing znode is created, unless its parent is
+   * missing too, which means that the parent was deleted.
    */
   async #list(path: string): Promise<readonly string[]> {
     const cell = cellOf(this.#children, path)
@@ -217,8 +217,8 @@ export class TreeMirror {
   }
 
   /**
-   * Reads a znode. A missing one is read again each time, because nothing watches it, unless its creation is
-   * watched.
+   * Reads a znode and watches it. A missing znode is read again each time, unless its creation is watched
+   * too.
    */
   async #read(
     path: string,
@@ -246,8 +246,8 @@ export class TreeMirror {
     cell: Cell<Value>,
     read: (watch: () => void) => Promise<Value | null>,
   ): Promise<Value | null> {
-    // The cell counts as clean from before the request on: an event may come in the same packet as the reply,
-    // and would be forgotten otherwise.
+    // Mark the cell as clean before the request. A watch event may arrive together with the reply, and
+    // clearing the flag afterwards would lose it.
     cell.dirty = false
     try {
       cell.value = await read(() => {
@@ -285,7 +285,7 @@ export class TreeMirror {
 
 /**
  * Hides the configurations of another cluster, so that the manager leaves their znodes alone. Otherwise:
- * 1. Coordinators come back empty, and their manager founds a new cluster.
+ * 1. Coordinators come back empty, and their manager creates a new cluster.
  * 2. An operator recovers the old cluster, which writes its chains first and its options last.
  * 3. In between, the manager changes those chains in the name of the new cluster. No server obeys them then,
  *    and a recovery that is repeated gives the same epoch to another configuration.

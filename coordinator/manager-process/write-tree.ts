@@ -10,7 +10,7 @@ import { ensureFolders, type FoundCluster, readCluster } from './cluster-znode.t
 /** Number of chains in one transaction, which has to fit into a packet. */
 const CHAINS_AT_ONCE = 100
 
-/** The known part of the lost tree. It may be old. */
+/** What is known of the lost tree. It may be outdated. */
 export interface Kept {
   readonly options: ClusterOptions
   readonly configurations: readonly ChainConfig[]
@@ -37,9 +37,9 @@ export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
 }
 
 /**
- * Writes the chains first and the cluster's options last: no server registers before the options name its
- * cluster, so no manager acts on half of a tree. An interrupted run can be repeated. No configuration
- * replaces a newer one.
+ * Writes the chains first and the cluster's options last. A server registers only when the options name its
+ * cluster, so no manager acts on a half-written tree. An interrupted run can be repeated. A configuration is
+ * not overwritten by an older one.
  *
  * @returns the chains that were written.
  */
@@ -67,7 +67,8 @@ export async function writeTree(
   for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
     await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(steps))
   const present = old.cluster?.options
-  // The coordinators may have forgotten what an operator has changed last.
+  // Keep the tree's options only if they are the newest. The coordinators may have lost an operator's last
+  // change.
   if (isOurs && newestOptions([present ?? options, options]) === present) return written
   const identity = isOurs ? { generation: present?.generation, replaced: present?.replaced } : {}
   const replaced = isOurs ? undefined : present?.clusterId
@@ -81,8 +82,8 @@ export async function writeTree(
     return written
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
-    // The manager of new coordinators founds a cluster as soon as it leads, and has just done so. That
-    // cluster has nothing yet.
+    // The manager of the new coordinators has just created a cluster, as it does when it is elected. That
+    // cluster is still empty, so write over it.
     return writeTree(client, await readOldTree(client), { options, configurations })
   }
 }
