@@ -21,8 +21,8 @@ interface MeantFor {
 export type RequestBatch = Exclude<Batch, { readonly type: 'server' }>
 
 /**
- * Decodes a payload for a data server. Replies are refused unread, because the maps in them are JSON, which
- * is expensive to parse.
+ * Decodes a payload for a data server. Replies are refused before they are read, because the maps in them are
+ * JSON, which is expensive to parse.
  *
  * @throws {CodecError} the payload is not for a data server.
  */

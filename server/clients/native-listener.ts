@@ -100,7 +100,7 @@ export class NativeListener {
         const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const { options } = message
-        // A client that does not know of moves could miss keys in a scan of all chains.
+        // A client's scan always names the last move of slots, or it could miss keys.
         const command =
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }

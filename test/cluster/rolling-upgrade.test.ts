@@ -16,57 +16,67 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-test('a rolling upgrade to a release whose messages and entries have one more field loses no write', () =>
-  withCluster({ servers: 3, replication: 3 }, async (test) => {
-    const { cluster } = test
-    const load = await ClusterLoad.start(test, { timeoutMs: 60_000 })
-    const session = test.coordinator()
-    await load.progress()
+/**
+ * The next release is not bundled, so each of its processes may take half a minute to start on a busy
+ * machine.
+ */
+const timeout = 900_000
 
-    const isReady = async (name: string) =>
-      (await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`).catch(() => null))?.status === 200
-    const upgrade = async (name: string) => {
-      const process = cluster.process(name)
-      expect(await process.stop(), `exit status of ${name}`).toBe(0)
-      process.start(nextRelease)
-      await until(`${name} is ready`, () => isReady(name))
+test(
+  'a rolling upgrade to a release whose messages and entries have one more field loses no write',
+  { timeout },
+  () =>
+    withCluster({ servers: 3, replication: 3 }, async (test) => {
+      const { cluster } = test
+      const load = await ClusterLoad.start(test, { timeoutMs: 60_000 })
+      const session = test.coordinator()
+      await load.progress()
+
+      const isReady = async (name: string) =>
+        (await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`).catch(() => null))?.status === 200
+      const upgrade = async (name: string) => {
+        const process = cluster.process(name)
+        expect(await process.stop(), `exit status of ${name}`).toBe(0)
+        process.start(nextRelease)
+        await until(`${name} is ready`, () => isReady(name))
+        await cluster.untilWhole()
+        await load.progress()
+      }
+      const versionOfChain = async () => {
+        const config = configFromJson(
+          Buffer.from((await session.getData('/catenary/chains/c0')).data).toString(),
+        )
+        return config && protocolVersionOf(config)
+      }
+      const readersOf = (field: 'hint' | 'stamp') =>
+        cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
+
+      for (const { name } of cluster.coordinators) await upgrade(name)
+
+      // A restarted server joins at the tail. So the third restart makes an upgraded server the head, and it
+      // must not stamp the entries for the old one behind it.
+      for (const name of ['n1', 'n2']) await upgrade(name)
+      await cluster.process('n3').stop()
+      cluster.process('n3').start()
+      await until('n3 is back with the old release', () => isReady('n3'))
       await cluster.untilWhole()
       await load.progress()
-    }
-    const versionOfChain = async () => {
-      const config = configFromJson(
-        Buffer.from((await session.getData('/catenary/chains/c0')).data).toString(),
-      )
-      return config && protocolVersionOf(config)
-    }
-    const readersOf = (field: 'hint' | 'stamp') =>
-      cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
+      expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
+      expect(readersOf('hint')).toEqual(['n1', 'n2'])
+      expect(readersOf('stamp')).toEqual([])
+      expect(await versionOfChain()).toBe(VERSIONS.newest)
 
-    for (const { name } of cluster.coordinators) await upgrade(name)
+      await upgrade('n3')
+      await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
+      await until('the members behind the head have read stamps', () => readersOf('stamp').length === 2)
 
-    // A restarted server joins at the tail. So the third restart makes an upgraded server the head, and it
-    // must not stamp the entries for the old one behind it.
-    for (const name of ['n1', 'n2']) await upgrade(name)
-    await cluster.process('n3').stop()
-    cluster.process('n3').start()
-    await until('n3 is back with the old release', () => isReady('n3'))
-    await cluster.untilWhole()
-    await load.progress()
-    expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
-    expect(readersOf('hint')).toEqual(['n1', 'n2'])
-    expect(readersOf('stamp')).toEqual([])
-    expect(await versionOfChain()).toBe(VERSIONS.newest)
+      // The head restarts, too, and reads the stamps that it has written.
+      await upgrade('n1')
+      expect(readersOf('stamp')).toEqual(['n1', 'n2', 'n3'])
 
-    await upgrade('n3')
-    await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
-    await until('the members behind the head have read stamps', () => readersOf('stamp').length === 2)
-
-    // The head restarts, too, and reads the stamps that it has written.
-    await upgrade('n1')
-    expect(readersOf('stamp')).toEqual(['n1', 'n2', 'n3'])
-
-    await load.verify()
-    expect(load.errors).toEqual([])
-    for (const { name, output } of cluster.processes)
-      expect(output, name).not.toMatch(/not our protocol|"event":"unreadable"/)
-  }))
+      await load.verify()
+      expect(load.errors).toEqual([])
+      for (const { name, output } of cluster.processes)
+        expect(output, name).not.toMatch(/not our protocol|"event":"unreadable"/)
+    }),
+)
