@@ -17,8 +17,7 @@ import type { Outgoing } from './network/outgoing.ts'
 import type { Peers } from './network/peers.ts'
 import type { DataServerPorts } from './ports.ts'
 import type { Scheduler } from './scheduler.ts'
-import type { ChainLog } from './storage/chain-log.ts'
-import type { LogDurability } from './storage/durability.ts'
+import type { ChainLog, LogDurability } from './storage/chain-log.ts'
 
 /**
  * The parts of one data server. Each part that needs others, and each replica's host, is given this one

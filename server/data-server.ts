@@ -25,8 +25,7 @@ import { Outgoing } from './network/outgoing.ts'
 import { Peers } from './network/peers.ts'
 import type { Carrier, DataServerPorts, ServerWal } from './ports.ts'
 import { Scheduler } from './scheduler.ts'
-import { ChainLog } from './storage/chain-log.ts'
-import { LogDurability } from './storage/durability.ts'
+import { ChainLog, LogDurability } from './storage/chain-log.ts'
 
 const DONE = Promise.resolve()
 

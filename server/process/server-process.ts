@@ -35,7 +35,7 @@ import { ClusterMemory } from '../membership/cluster-memory.ts'
 import { Membership } from '../membership/membership.ts'
 import type { MembershipOptions } from '../membership/membership-ports.ts'
 import { SESSION_MS, SHUT_OUT } from '../membership/own-tree.ts'
-import { FSYNC } from '../storage/durability.ts'
+import { FSYNC } from '../storage/chain-log.ts'
 import { openDataServer } from './open-data-server.ts'
 import { openServerHttp } from './server-http.ts'
 

@@ -1,8 +1,10 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
 import type { LogRecord } from '../../chain/events.ts'
+import { type ClusterOptions, DURABILITIES, type Durability } from '../../protocol/cluster.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import type { ChainId, Epoch, Position } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
 
 /** One record in so many is remembered, so that the log can be cut there once a store holds what it says. */
@@ -218,4 +220,36 @@ function mark(track: ChainTrack, walPosition: number): void {
   if (++track.sinceMark < MARK_EVERY) return
   track.sinceMark = 0
   track.marks.push({ seq: track.lastSeq, walPosition })
+}
+
+/** How the log of a server is synced, so that it keeps the promise of the cluster. */
+export const FSYNC: Readonly<Record<Durability, FsyncPolicy>> = {
+  sync: 'sync',
+  interval: 'interval',
+  memory: 'never',
+}
+
+/** What an acknowledged write rests on at one server. An operator may change it while the server runs. */
+export class LogDurability {
+  readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
+  readonly #first: FsyncPolicy
+
+  constructor(wal: Pick<ServerWal, 'policy' | 'usePolicy'>, first: FsyncPolicy) {
+    this.#wal = wal
+    this.#first = first
+  }
+
+  get policy(): FsyncPolicy {
+    return this.#wal.policy ?? this.#first
+  }
+
+  /** The durability that applies to new writes now. */
+  get present(): Durability {
+    return DURABILITIES.find((durability) => FSYNC[durability] === this.policy) ?? 'memory'
+  }
+
+  /** Follows the options of the cluster as soon as everything before is synced. */
+  follow({ durability }: ClusterOptions): void {
+    this.#wal.usePolicy?.(FSYNC[durability])
+  }
 }

@@ -34,7 +34,7 @@ function open() {
 }
 
 describe('records', () => {
-  test('entries of one chain in a turn are one record; all of them come back, in order', async () => {
+  test('entries of one chain in an iteration are one record; all of them come back, in order', async () => {
     const { wal } = open()
     const truncate: LogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
     const commit: LogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }

@@ -125,7 +125,7 @@ test('reads that have waited for one barrier are not answered all at once', asyn
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
-test('a read that waits for its turn is not answered by a replica that has lost its place', async () => {
+test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
   const { server, send, iterate, iterateToEnd, heard } = await startServer()
   server.dropLease('stays admitted')
   send('a', numbers(3).map(reading))

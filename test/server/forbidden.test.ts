@@ -94,7 +94,7 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
 
-/** Gives the replica all requests that wait for the scheduler, without a turn in which anything commits. */
+/** Gives the replica all requests that wait for the scheduler, without an iteration in which anything commits. */
 function takeAllRequests(): void {
   const { scheduler } = solo.server
   do {

@@ -16,8 +16,8 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
-/** What the head of two does in the turn in which it links, is given a write, and sends it on. */
-async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
+/** What the head of two does in the iteration in which it links, is given a write, and sends it on. */
+async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   const did: string[] = []
   const ends: (() => void)[] = []
   const ports = portsWithoutDisk(unexpected)
@@ -94,13 +94,13 @@ async function turnOf(fsync: FsyncPolicy): Promise<string[]> {
   const key = asKey('k')
   server.local.write(c0, { type: 'increment', key, by: 1 }, () => did.push('answer'))
   for (const end of ends.splice(0)) end()
-  const turn = [...did]
+  const iteration = [...did]
   await server.stop()
-  return turn
+  return iteration
 }
 
 test('the successor hears of entries before the fdatasync for them begins', async () => {
-  expect(await turnOf('sync')).toEqual([
+  expect(await iterationOf('sync')).toEqual([
     'remember epoch 3',
     'link-accept to n2',
     'append to n2',
@@ -110,5 +110,5 @@ test('the successor hears of entries before the fdatasync for them begins', asyn
 })
 
 test('without fdatasync the log is written before anything leaves that says so', async () => {
-  expect((await turnOf('never'))[0]).toBe('write the log')
+  expect((await iterationOf('never'))[0]).toBe('write the log')
 })

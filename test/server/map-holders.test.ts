@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { PROTOCOLS } from '../../protocol/replication.ts'
-import { MapHolders } from '../../server/clients/map-holders.ts'
+import { MapHolders } from '../../server/clients/native-listener.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 
 test('clients that have asked for the map get it once more after a new server, some in each tick', () => {

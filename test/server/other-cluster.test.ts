@@ -27,9 +27,9 @@ test('OneCluster: a client of another cluster reads and writes nothing here, and
   await own.put('k', 'ours')
   const again = await connect({ servers: servers(), cluster, clusterId: 'solo' })
   expect((await again.get('k'))?.text()).toBe('ours')
-  const stranger = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
-  await expect(stranger).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
-  await expect(stranger).rejects.toThrow(/belongs to cluster "solo".*began with "theirs"/)
+  const connecting = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
+  await expect(connecting).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
+  await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*began with "theirs"/)
   await Promise.all([own.close(), again.close()])
 })
 

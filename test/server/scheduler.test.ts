@@ -34,7 +34,7 @@ test('a request runs at once if nobody waits', () => {
   expect(ran).toEqual(['a', 'a'])
 })
 
-test('hundreds of connections share one budget in each iteration, and all get their turn', () => {
+test('hundreds of connections share one budget in each iteration, and all get time', () => {
   const { connection, nextIteration } = rig()
   for (let i = 0; i < 300; i++) connection(`c${i}`, 1).send(100)
   const iterations = Array.from({ length: 100 }, nextIteration)

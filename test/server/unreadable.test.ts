@@ -54,7 +54,7 @@ test('a server that cannot read its predecessor says of which chain and which en
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // Whoever is no server of this cluster cannot make it say so.
-  expect(() => server.incoming.onPayload('stranger', payload, ANYBODY)).toThrow(FrameError)
+  expect(() => server.incoming.onPayload('unknown', payload, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })
 
