@@ -17,8 +17,8 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
 /** Makes a link for each other member, and for the joiner. Links to processes that still run are kept. */
-export function placeLinks(star: PrimaryBackup, config: ChainConfig): void {
-  const { links, replica } = star
+export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
+  const { links, replica } = state
   const others = [...config.members, ...(config.joining === null ? [] : [config.joining])].filter(
     ({ server }) => server !== replica.self,
   )
@@ -34,7 +34,7 @@ export function placeLinks(star: PrimaryBackup, config: ChainConfig): void {
 }
 
 /**
- * Makes the primary's replica as one link sees it. Its downstream end and its place in a chain of two belong
+ * Makes the primary's replica as one link sees it. Its downstream end and its position in a chain of two belong
  * to the link. Everything else is shared.
  */
 function newLink(replica: Replica): Replica {
@@ -44,9 +44,9 @@ function newLink(replica: Replica): Replica {
   return link
 }
 
-export function onBackupLinks(star: PrimaryBackup, from: ServerId, message: LinkRequest, out: Outbox): void {
-  const { replica } = star
-  const link = star.links.get(from)
+export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: LinkRequest, out: Outbox): void {
+  const { replica } = state
+  const link = state.links.get(from)
   if (link === undefined) return
   const before = link.downstream
   link.transfers = replica.transfers
@@ -58,7 +58,7 @@ export function onBackupLinks(star: PrimaryBackup, from: ServerId, message: Link
 
 /**
  * Finds the newest position of this log that a log which ends at `last` may also contain. All logs contain
- * the first entries of an epoch's primary, so both ends find the place where they differ within a few rounds,
+ * the first entries of an epoch's primary, so both ends find the position where they differ within a few rounds,
  * and drop nothing that both have (Raft §5.3 backs up by terms in the same way). Common entries may be
  * committed. If a backup dropped them and then became the primary, they would be lost.
  */
@@ -71,24 +71,24 @@ export function meetingPoint(log: Log, last: Position): Position {
 }
 
 /** A backup's `received` is what is durable there. */
-export function onBackupAck(star: PrimaryBackup, from: ServerId, message: Ack, out: Outbox): void {
-  const link = star.links.get(from)
+export function onBackupAck(state: PrimaryBackup, from: ServerId, message: Ack, out: Outbox): void {
+  const link = state.links.get(from)
   const downstream = link?.downstream ?? null
   if (link === undefined || downstream === null || downstream.attempt !== message.attempt) return
   heardOf(link, downstream, message)
-  decide(star, out)
+  decide(state, out)
 }
 
-export function onBackupSnapshotAck(star: PrimaryBackup, from: ServerId, message: SnapshotAck): void {
-  const link = star.links.get(from)
+export function onBackupSnapshotAck(state: PrimaryBackup, from: ServerId, message: SnapshotAck): void {
+  const link = state.links.get(from)
   if (link !== undefined) onSnapshotAck(link, from, message)
 }
 
 /** Commits what every member would still have after a power cut. */
-export function decide(star: PrimaryBackup, out: Outbox): void {
-  const { replica } = star
+export function decide(state: PrimaryBackup, out: Outbox): void {
+  const { replica } = state
   if (!replica.serving) return
-  const commit = Math.min(leastDurable(star, null), replica.log.last)
+  const commit = Math.min(leastDurable(state, null), replica.log.last)
   if (commit > replica.log.commit.seq) advanceCommit(replica, asSeq(commit), out)
 }
 
@@ -108,13 +108,13 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
  * Sends each backup the entries that it lacks. It learns what is durable elsewhere with the next entries or
  * heartbeat.
  */
-export function pumpLinks(star: PrimaryBackup, out: Outbox): void {
-  const { replica } = star
-  for (const [server, link] of star.links) {
+export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
+  const { replica } = state
+  for (const [server, link] of state.links) {
     const { downstream } = link
     if (downstream === null) continue
     const due = replica.nowMs - downstream.sentAt >= replica.limits.heartbeatMs
-    if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(star, server)
+    if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
     pumpDownstream(link, out)
     pumpSnapshot(link, out)
   }

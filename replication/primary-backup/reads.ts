@@ -21,17 +21,17 @@ import { isPrimary, type PrimaryBackup } from './state.ts'
 type Read = Extract<ReplicaEvent, { type: 'read' }>
 
 export function onRead(
-  star: PrimaryBackup,
+  state: PrimaryBackup,
   { request, command, options, verdictAtWallMs }: Read,
   out: Outbox,
 ): void {
-  const { replica } = star
+  const { replica } = state
   const refusal = refuseRead(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   const read: WaitingRead = { request, command, options, since: replica.nowMs, verdictAtWallMs }
   switch (options.consistency.type) {
     case 'strong':
-      return strongRead(star, read, out)
+      return strongRead(state, read, out)
     case 'eventual':
       if (holdsToken(replica, options.atLeast)) weakRead(replica, read, out)
       else replica.behindReads.push(read)
@@ -44,28 +44,28 @@ export function onRead(
   }
 }
 
-function strongRead(star: PrimaryBackup, read: WaitingRead, out: Outbox): void {
-  const { replica } = star
-  if (!isPrimary(star)) {
+function strongRead(state: PrimaryBackup, read: WaitingRead, out: Outbox): void {
+  const { replica } = state
+  if (!isPrimary(state)) {
     const message = `${replica.self} is a backup of ${replica.chain}; the primary answers strong reads`
     return out.reply(read.request, failure('NOT_SERVING', message))
   }
-  if (star.waitingReads.length >= replica.limits.waitingReadsMax) {
-    const message = `${replica.self}: ${star.waitingReads.length} reads of ${replica.chain} wait; try again later`
+  if (state.waitingReads.length >= replica.limits.waitingReadsMax) {
+    const message = `${replica.self}: ${state.waitingReads.length} reads of ${replica.chain} wait; try again later`
     return out.reply(read.request, failure('OVERLOADED', message))
   }
-  if (mayAnswer(star)) answerHere(replica, read, out)
-  else star.waitingReads.push(read)
+  if (mayAnswer(state)) answerHere(replica, read, out)
+  else state.waitingReads.push(read)
 }
 
-export function onClearedRead(star: PrimaryBackup, read: ClearedRead, out: Outbox): void {
+export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outbox): void {
   const { request, command, options } = read
-  if (isStillCleared(star.replica, read)) answerClean(star.replica, read, out)
-  else onRead(star, { type: 'read', request, command, options }, out)
+  if (isStillCleared(state.replica, read)) answerClean(state.replica, read, out)
+  else onRead(state, { type: 'read', request, command, options }, out)
 }
 
 /** Only the primary decides what is committed, so that its clean store is the state. */
-const mayAnswer = (star: PrimaryBackup): boolean => isReadable(star) && isLeaseValid(star.replica)
+const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isLeaseValid(state.replica)
 
 /** Whether the primary has committed everything that its predecessor may have committed and shown. */
 const isReadable = ({ replica, readableFrom }: PrimaryBackup): boolean =>
@@ -82,41 +82,41 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
  * Answers reads at the end of an iteration. Without a lease, it asks the backups first. Later reads share the
  * next round.
  */
-export function askBackups(star: PrimaryBackup, out: Outbox): void {
-  const { replica, config } = star
-  if (star.waitingReads.length === 0 || config === null || !isPrimary(star) || !isReadable(star)) return
-  if (isLeaseValid(replica)) return answer(star, star.waitingReads.splice(0), out)
-  if (star.round !== null) return
+export function askBackups(state: PrimaryBackup, out: Outbox): void {
+  const { replica, config } = state
+  if (state.waitingReads.length === 0 || config === null || !isPrimary(state) || !isReadable(state)) return
+  if (isLeaseValid(replica)) return answer(state, state.waitingReads.splice(0), out)
+  if (state.round !== null) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
-  const query = ++star.rounds
-  star.round = {
+  const query = ++state.rounds
+  state.round = {
     query,
     waitsFor: new Set(backups.map(({ server }) => server)),
-    reads: star.waitingReads.splice(0),
+    reads: state.waitingReads.splice(0),
     askedAt: replica.nowMs,
   }
   replica.counters.barriers++
-  replica.counters.barrierReads += star.round.reads.length
+  replica.counters.barrierReads += state.round.reads.length
   for (const { server } of backups)
     out.send(server, { type: 'barrier', epoch: config.epoch, query, origin: replica.self })
-  answerRound(star, out)
+  answerRound(state, out)
 }
 
-export function onBarrierReply(star: PrimaryBackup, from: ServerId, query: number, out: Outbox): void {
-  if (star.round?.query !== query) return
-  star.round.waitsFor.delete(from)
-  answerRound(star, out)
+export function onBarrierReply(state: PrimaryBackup, from: ServerId, query: number, out: Outbox): void {
+  if (state.round?.query !== query) return
+  state.round.waitsFor.delete(from)
+  answerRound(state, out)
 }
 
 /**
  * Answers the reads of a round. All members of this epoch confirmed the primary after the reads had begun, so
  * no other one can have committed anything before.
  */
-function answerRound(star: PrimaryBackup, out: Outbox): void {
-  const { round } = star
+function answerRound(state: PrimaryBackup, out: Outbox): void {
+  const { round } = state
   if (round === null || round.waitsFor.size > 0) return
-  star.round = null
-  answer(star, round.reads, out)
+  state.round = null
+  answer(state, round.reads, out)
 }
 
 /** Handles a backup's confirmation for this epoch. */
@@ -131,17 +131,17 @@ export function onBarrier(
   out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
 }
 
-export function takeBackRound(star: PrimaryBackup): void {
-  if (star.round !== null) star.waitingReads.unshift(...star.round.reads)
-  star.round = null
+export function takeBackRound(state: PrimaryBackup): void {
+  if (state.round !== null) state.waitingReads.unshift(...state.round.reads)
+  state.round = null
 }
 
-export function repeatRound(star: PrimaryBackup): void {
-  const { round, replica } = star
-  if (round !== null && replica.nowMs - round.askedAt >= replica.limits.retryMs) takeBackRound(star)
+export function repeatRound(state: PrimaryBackup): void {
+  const { round, replica } = state
+  if (round !== null && replica.nowMs - round.askedAt >= replica.limits.retryMs) takeBackRound(state)
 }
 
-export function abandonReads(star: PrimaryBackup, reason: string, out: Outbox): void {
-  takeBackRound(star)
-  failReads(star.replica, star.waitingReads.splice(0), reason, out)
+export function abandonReads(state: PrimaryBackup, reason: string, out: Outbox): void {
+  takeBackRound(state)
+  failReads(state.replica, state.waitingReads.splice(0), reason, out)
 }

@@ -24,12 +24,12 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import {
+  arrangeLinks,
   decide,
   meetingPoint,
   onBackupAck,
   onBackupLinks,
   onBackupSnapshotAck,
-  placeLinks,
   pumpLinks,
   stalledBackup,
 } from './links.ts'
@@ -45,106 +45,106 @@ import {
 } from './reads.ts'
 import { isPrimary, type PrimaryBackup, viewOf } from './state.ts'
 
-/** Applies one event. Same state and event, same effects. Changes `star` and `out`, nothing else. */
-export function step(star: PrimaryBackup, event: ReplicaEvent, out: Outbox): void {
-  const { replica } = star
+/** Applies one event. Same state and event, same effects. Changes `state` and `out`, nothing else. */
+export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): void {
+  const { replica } = state
   switch (event.type) {
     case 'clock':
       replica.nowMs = event.nowMs
       replica.wallMs = event.wallMs
       return
     case 'tick':
-      return onTick(star, out)
+      return onTick(state, out)
     case 'read':
-      return onRead(star, event, out)
+      return onRead(state, event, out)
     case 'cleared-read':
-      return onClearedRead(star, event, out)
+      return onClearedRead(state, event, out)
     case 'returned':
     case 'changes':
       return // this protocol does not declare these operations
     case 'write':
       return onWrite(replica, event, out)
     case 'message':
-      return onMessage(star, event.from, event.message, out)
+      return onMessage(state, event.from, event.message, out)
     case 'durable':
-      if (learnDurable(replica, event)) advanceStar(star, out)
+      if (learnDurable(replica, event)) advanceByRole(state, out)
       return
     case 'store-flushed':
       onStoreFlushed(replica, out)
-      return advanceStar(star, out)
+      return advanceByRole(state, out)
     case 'config':
-      return adopt(star, event.config, out)
+      return adopt(state, event.config, out)
     case 'lease':
       replica.leaseUntil = event.untilMs
       return
     case 'session-lost':
       onSessionLost(replica, out)
-      return retire(star, 'lost its coordinator session', out)
+      return retire(state, 'lost its coordinator session', out)
     case 'incarnation':
       onIncarnation(replica, event.incarnation, out)
-      return retire(star, 'begins another incarnation', out)
+      return retire(state, 'begins another incarnation', out)
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
-      return retire(star, 'has a failing disk', out)
+      return retire(state, 'has a failing disk', out)
     case 'peer-down':
       return onPeerDown(replica, event.server, out)
     case 'flush':
-      return flush(star, out)
+      return flush(state, out)
     default:
       return unreachable(event)
   }
 }
 
-function advanceStar(star: PrimaryBackup, out: Outbox): void {
-  if (isPrimary(star)) decide(star, out)
-  else advance(star.replica, out)
+function advanceByRole(state: PrimaryBackup, out: Outbox): void {
+  if (isPrimary(state)) decide(state, out)
+  else advance(state.replica, out)
 }
 
-function retire(star: PrimaryBackup, reason: string, out: Outbox): void {
-  star.links.clear()
-  abandonReads(star, reason, out)
+function retire(state: PrimaryBackup, reason: string, out: Outbox): void {
+  state.links.clear()
+  abandonReads(state, reason, out)
 }
 
-function adopt(star: PrimaryBackup, config: ChainConfig, out: Outbox): void {
-  const { replica } = star
-  if (config.chain !== replica.chain || config.epoch <= (star.config?.epoch ?? -1)) return
-  const wasPrimary = isPrimary(star)
-  star.config = config
+function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
+  const { replica } = state
+  if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
+  const wasPrimary = isPrimary(state)
+  state.config = config
   // Forget it, because it concerned the members of another epoch. The primary repeats it with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
   onConfig(replica, viewOf(config, replica.self), out)
-  takeBackRound(star)
-  if (!isPrimary(star)) return retire(star, 'is not the primary', out)
+  takeBackRound(state)
+  if (!isPrimary(state)) return retire(state, 'is not the primary', out)
   if (!wasPrimary) {
-    star.links.clear()
-    star.readableFrom = replica.log.last
+    state.links.clear()
+    state.readableFrom = replica.log.last
   }
-  placeLinks(star, config)
-  decide(star, out)
+  arrangeLinks(state, config)
+  decide(state, out)
 }
 
-function onMessage(star: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
-  const { replica } = star
-  if (message.type === 'config') return adopt(star, message.config, out)
-  if (!passesFence(star.config, from, message, out)) return
+function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
+  const { replica } = state
+  if (message.type === 'config') return adopt(state, message.config, out)
+  if (!passesFence(state.config, from, message, out)) return
   if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return
   switch (message.type) {
     case 'link-request':
-      return onBackupLinks(star, from, message, out)
+      return onBackupLinks(state, from, message, out)
     case 'ack':
-      return onBackupAck(star, from, message, out)
+      return onBackupAck(state, from, message, out)
     case 'snapshot-ack':
-      return onBackupSnapshotAck(star, from, message)
+      return onBackupSnapshotAck(state, from, message)
     case 'link-accept':
-      return onPrimaryAccept(star, from, message, out)
+      return onPrimaryAccept(state, from, message, out)
     case 'append':
       return onAppend(replica, from, message, out)
     case 'snapshot-page':
       return onSnapshotPage(replica, from, message, out)
     case 'barrier':
-      return onBarrier(star, from, message.query, out)
+      return onBarrier(state, from, message.query, out)
     case 'barrier-reply':
-      return onBarrierReply(star, from, message.query, out)
+      return onBarrierReply(state, from, message.query, out)
     case 'version-query':
     case 'version-reply':
       return // nobody here asks a tail
@@ -188,29 +188,29 @@ function onPrimaryAccept(
   if (replica.incoming === null) replica.serving = serving
 }
 
-function onTick(star: PrimaryBackup, out: Outbox): void {
-  const { replica } = star
+function onTick(state: PrimaryBackup, out: Outbox): void {
+  const { replica } = state
   repairUpstream(replica, out)
   giveUpBehindReads(replica, out)
   tendParked(replica, out)
-  repeatRound(star)
+  repeatRound(state)
   const { upstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
-  replica.suspects = stalledBackup(star) ?? above
+  replica.suspects = stalledBackup(state) ?? above
   forgetUnwantedReads(replica, out)
   allowBackgroundWork(replica)
 }
 
-function flush(star: PrimaryBackup, out: Outbox): void {
-  const { replica } = star
+function flush(state: PrimaryBackup, out: Outbox): void {
+  const { replica } = state
   releaseBehindReads(replica, out)
-  tendVerdicts(replica, out, (_, read) => onRead(star, read, out))
-  if (isPrimary(star)) {
+  tendVerdicts(replica, out, (_, read) => onRead(state, read, out))
+  if (isPrimary(state)) {
     workInBackground(replica, out)
-    pumpLinks(star, out)
-    decide(star, out)
-    askBackups(star, out)
-  } else ackDurable(star, out)
+    pumpLinks(state, out)
+    decide(state, out)
+    askBackups(state, out)
+  } else ackDurable(state, out)
   sendReport(replica, out)
 }
 

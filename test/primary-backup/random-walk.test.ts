@@ -11,11 +11,11 @@ const steps = Number(process.env['STEPS'] ?? 300)
 const factor = Number(process.env['WALKS'] ?? 1)
 
 const primaryBackup = (options: ReplicaOptions): Core => {
-  const star = createPrimaryBackup(options)
-  return { replica: star.replica, step: (event, out) => step(star, event, out) }
+  const state = createPrimaryBackup(options)
+  return { replica: state.replica, step: (event, out) => step(state, event, out) }
 }
 
-/** The chain's judge, and the chain's manager, over a star. */
+/** The chain's checker and manager, over a primary and its backups. */
 function walkMany(options: { first: number; count: number; steps: number }) {
   const sum = { strongReads: 0, acknowledged: 0, snapshots: 0 }
   for (let i = 0; i < options.count * factor; i++) {

@@ -8,16 +8,16 @@ import { C0, config } from '../coordinator/manager/sketch.ts'
 
 test('a primary that has yielded in vain carries out the writes that it held, before a newer one', () => {
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
-  const star = createPrimaryBackup({ chain: C0, ...self, store: new MemoryStore() })
+  const state = createPrimaryBackup({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []
   const out = new Proxy({} as Outbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
-  const tell = (event: ReplicaEvent) => step(star, event, out)
+  const tell = (event: ReplicaEvent) => step(state, event, out)
   const write = (key: string) => {
     const request = written.push(key) as RequestId
     const command = { type: 'delete', key: asKey(key), condition: null } as const
     tell({ type: 'write', request, owner: '', identity: null, command })
   }
-  const waiting = () => [...star.replica.waiters.values()].flat().map(({ request }) => written[request - 1])
+  const waiting = () => [...state.replica.waiters.values()].flat().map(({ request }) => written[request - 1])
 
   tell({ type: 'config', config: config(1, 'n1 n2') })
   tell({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
