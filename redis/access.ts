@@ -3,23 +3,26 @@
 import { ANYBODY, type Principal } from '../protocol/access.ts'
 import type { ClientSocket } from './ports.ts'
 
-/** `busy`: the password was not checked. */
+/** `busy` means that the server was too busy to check the password. */
 export type LoginResult = Principal | 'refused' | 'busy'
 
 export interface Access {
-  /** The user of a new connection; null: it must log in first. */
+  /** The user that a new connection starts with, or null if the client must log in first. */
   readonly initial: Principal | null
-  /** Finds the user by the client's certificate; null: it must log in. Absent: certificates name no users. */
+  /**
+   * Finds the user from the client's TLS certificate, or returns null if the client must log in. Absent if
+   * certificates do not identify users.
+   */
   identify?(socket: ClientSocket): Principal | null
   /** Checks a password. A refusal is delayed on purpose. */
   login(user: string, password: string, remote: string): Promise<LoginResult>
   /** All users, in the order of their names. */
   users(): readonly Principal[]
-  /** Calls back when the grants of a user have changed, and when a user has been removed: `gone`. */
+  /** Registers a callback for when a user's grants change (`grants`) or a user is removed (`gone`). */
   onChange(listener: (principal: Principal, change: 'grants' | 'gone') => void): void
 }
 
-/** The user of AUTH with a password alone. */
+/** The user that AUTH logs in if it is given only a password. */
 export const DEFAULT_USER = ANYBODY.name
 
 export const OPEN_ACCESS: Access = {

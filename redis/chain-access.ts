@@ -1,4 +1,6 @@
-/** The store of a Redis listener, in the form in which the client library's scan and feed use the chains. */
+/**
+ * Adapts the Redis listener's store to the interface that the client library's scan and change feed expect.
+ */
 import type { ScanMap } from '../client/scan.ts'
 import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
 import type { Failure } from '../protocol/commands.ts'
@@ -7,7 +9,7 @@ import type { ChainId } from '../protocol/ids.ts'
 import { joinRanges, type SlotRange } from '../protocol/slots.ts'
 import type { RedisStore } from './store.ts'
 
-/** Makes one call of the store. @throws {StoreError} it has failed. */
+/** Calls the store once, and returns the result as a promise. @throws {StoreError} the call failed. */
 export function ask<Result extends { readonly type: string }>(
   store: RedisStore,
   call: (done: (result: Result | Failure) => void) => void,
@@ -25,7 +27,7 @@ const isFailure = (result: { readonly type: string }): result is Failure => resu
 export const configOf = (store: RedisStore, chain: ChainId): ChainConfig | undefined =>
   store.chains.find((config) => config.chain === chain)
 
-/** Makes a map that always shows the store's newest configurations. */
+/** Creates a cluster map that always reflects the store's newest configurations. */
 export const mapOf = (store: RedisStore, chains: () => readonly ChainId[]): ScanMap => ({
   get chains() {
     return chains()

@@ -1,11 +1,11 @@
 /**
- * Follows the change feed for keyspace events and client-side caching, while a client needs it: that of all
- * chains at a proxy, otherwise that of the chains whose reads this server answers.
+ * Follows the change feed for keyspace events and client-side caching, as long as a client needs it. A proxy
+ * follows all chains. Any other server follows the chains whose reads it answers.
  *
- * A silent feed proves nothing, because its replica may be cut off or far behind. So the follower also makes
- * a strong read of each chain twice a second. When the feed has reached the commit point of that read, every
- * change that was acknowledged before the read began has been passed on: the chain is *confirmed* up to that
- * time. Listeners act when the last confirmation is too old.
+ * A silent feed does not prove that nothing has changed, because its replica may be cut off or far behind. So
+ * the follower also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
+ * commit point of that read, every change that was acknowledged before the read began has been delivered: the
+ * chain is *confirmed* up to that time. Listeners react when the last confirmation is too old.
  */
 
 import type { FeedItem } from '../client/chain-feed.ts'
@@ -34,25 +34,31 @@ import type { Topology } from './topology.ts'
 export interface ChangeListener {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
-  /** The steps that one change can cost, for all clients together. Absent: few. */
+  /**
+   * The number of work steps that one change can cost, for all clients together. If absent, the cost is
+   * small.
+   */
   readonly fanOut?: number
-  /** Receives committed changes. Those of one key come in their order. */
+  /** Receives committed changes. The changes of one key arrive in order. */
   onChanges(items: readonly FeedItem[]): void
-  /** Some changes will never be passed on: of this chain, or of any chain if it is null. */
+  /**
+   * Called when some changes of `chain` will never be delivered. Null means that any chain may be affected.
+   */
   onLost(chain: ChainId | null): void
   /**
-   * The changes of more slots are followed from now on.
-   * @param added - their chain, if the feed has only now begun there, so that it lacks earlier changes.
+   * Called when the follower starts to follow more slots.
+   * @param added - the chain of these slots, if the feed has only just started there and so lacks earlier
+   * changes.
    */
   onBegun(added: ChainId | null): void
-  /** Called ten times a second, to look at `silentMs`. */
+  /** Called ten times a second, so that the listener can check `silentMs`. */
   onTick(): void
 }
 
 /** How far the feed of one chain is known to be complete. */
 interface Progress {
   confirmedAtMs: number
-  /** The strong read that is under way, or whose commit point `at` the feed has not reached yet. */
+  /** The strong read that is in flight, or whose commit point `at` the feed has not reached yet. */
   probe: { readonly beganAtMs: number; at: number | null } | null
   nextProbeAtMs: number
 }
@@ -67,19 +73,24 @@ interface FollowerListener {
 
 const TICK_MS = 100
 const PROBE_MS = 500
-/** Longest wait for a page. Entries without visible changes only advance the feed when this wait ends. */
+/**
+ * The longest wait for a page of changes. Log entries without visible changes advance the feed only when this
+ * wait ends.
+ */
 const WAIT_MS = asMillis(500)
 const RETRY_MS = 20
 /** Longest time that a new listener waits for the feed to begin. */
 const BEGIN_MS = 2_000
-/** The feed goes on for this long without listeners, so that one that reconnects finds it running. */
+/**
+ * The feed keeps running for this long without listeners, so that a client that reconnects finds it running.
+ */
 const LINGER_MS = 5_000
-/** Changes that are passed on in one piece. */
+/** The maximum number of changes that are delivered in one batch. */
 const BATCH = 100
-/** A batch is smaller where it could cost the listeners more steps than this. */
+/** A batch is made smaller if it could cost the listeners more work steps than this. */
 const BATCH_STEPS = 20_000
 const ALL = asKey('')
-/** Hardly any key follows this one, so the page of a probe is empty. */
+/** Almost no key sorts after this one, so a probe that scans from here returns an empty page. */
 const LAST_KEY = asKey('\xff'.repeat(16))
 
 export class ChangeFollower {
@@ -91,9 +102,12 @@ export class ChangeFollower {
   #ticker: Timer | null = null
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
-  /** The slots whose changes are followed, also into other chains. */
+  /** The slots whose changes are followed, even after they move to another chain. */
   #followed: readonly SlotRange[] = []
-  /** The version up to which each slot's changes were passed on, or came before the feed. */
+  /**
+   * For each slot, the version up to which changes were already delivered, or happened before the feed
+   * started.
+   */
   readonly #passed = new Float64Array(SLOT_COUNT)
   /** The chains that existed before all slots were followed. All changes of any other chain are new. */
   readonly #oldChains = new Set<ChainId>()
@@ -108,7 +122,7 @@ export class ChangeFollower {
     this.isSupported = supports(listener.store.view.protocol, 'changes')
   }
 
-  /** Begins to follow the changes, unless it does so already. */
+  /** Starts to follow the changes, unless that is already running. */
   begin(): void {
     this.#neededAtMs = this.#nowMs
     if (this.#ticker !== null || this.#closed) return
@@ -117,19 +131,22 @@ export class ChangeFollower {
     this.#probeChains()
   }
 
-  /** Begins, and resolves when later changes are sure to be passed on, or after `BEGIN_MS`. Null: no wait. */
+  /**
+   * Starts to follow the changes. The promise resolves when all later changes are certain to be delivered, or
+   * after `BEGIN_MS`. Returns null if there is no need to wait.
+   */
   untilBegun(): Promise<void> | null {
     this.begin()
     return this.#isWorthWaiting ? new Promise((resolve) => this.#waiting.push(resolve)) : null
   }
 
-  /** Whether a change of the key after this version may have been passed on already, or never will be. */
+  /** True if a change of the key after this version may already have been delivered, or never will be. */
   hasPassed(key: Key, version: number): boolean {
     const slot = slotOf(key)
     return version < (this.#passed[slot] ?? 0) || !rangesHave(this.#followed, slot)
   }
 
-  /** The age of the oldest confirmation of these chains. Default: of all that are followed. */
+  /** Returns the age of the oldest confirmation among the given chains. Default: all followed chains. */
   silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
     const ages = configs
       .filter((config) => !isUnused(config))
@@ -184,7 +201,7 @@ export class ChangeFollower {
     this.#feed?.close()
     this.#feed = null
     this.#oldChains.clear()
-    this.#passed.fill(0) // versions begin anew after a reset of a chain
+    this.#passed.fill(0) // versions start again after a chain is reset
   }
 
   #forgetSlots(): void {
@@ -192,14 +209,16 @@ export class ChangeFollower {
     for (const progress of this.#progress.values()) progress.probe = null
   }
 
-  /** Tells the listeners of a gap. The next probes find out which slots are still followed. */
+  /**
+   * Reports a gap in the changes to the listeners. The next probes find out which slots are still followed.
+   */
   #lose(chain: ChainId | null): void {
     this.#forgetSlots()
     this.#beginByMs = this.#nowMs + BEGIN_MS
     for (const listener of this.listeners) listener.onLost(chain)
   }
 
-  /** Gives up the chains that this server has left. The feed of a removed chain ends by itself. */
+  /** Stops following the chains that this server has left. The feed of a removed chain ends by itself. */
   #dropChains(): void {
     const wanted = this.#wanted
     for (const chain of this.#progress.keys()) {
@@ -270,7 +289,10 @@ export class ChangeFollower {
     return this.#followsAll && !this.#oldChains.has(chain)
   }
 
-  /** Notes that every change of these slots after a version is in the feed. @returns whether that is news. */
+  /**
+   * Records that the feed contains every change of these slots after `version`. @returns whether any of the
+   * slots is newly followed.
+   */
   #followSlots(slots: readonly SlotRange[], version: number): boolean {
     const added = rangesWithout(slots, this.#followed)
     for (const [first, last] of added) for (let slot = first; slot <= last; slot++) this.#pass(slot, version)
@@ -319,7 +341,10 @@ export class ChangeFollower {
     return feed
   }
 
-  /** Passes the changes on as client work, so that they share the event loop with the connections. */
+  /**
+   * Delivers the changes through the scheduler, so that they share the event loop fairly with the
+   * connections.
+   */
   async #passOn(feed: ChangeFeed): Promise<void> {
     const queue = this.#listener.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {

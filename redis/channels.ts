@@ -1,6 +1,7 @@
 /**
- * The subscriptions at this server. As in Redis Cluster, a published message goes to all servers at most
- * once, and is not stored. Keyspace events do not travel: each server reads them from the changefeed.
+ * The pub/sub subscriptions at this server. As in Redis Cluster, a published message reaches each server at
+ * most once, and is not stored. Keyspace events are not forwarded between servers: each server reads them
+ * from the change feed.
  */
 
 import { ANYBODY, ownerOf } from '../protocol/access.ts'
@@ -13,28 +14,29 @@ import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from './glob.ts'
 import { ReplyError } from './reply-error.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
-/** The bytes of a message before its texts: its kind, and the length of the channel's name. */
+/** The size of a message's header: its kind, and the length of the channel name. */
 const HEAD_BYTES = 5
-/** The kinds of channels to which a message can be published, by their number in a message. */
+/** The kinds of channels that accept published messages. An encoded message stores the index in this list. */
 const PUBLISHED = ['channels', 'shardChannels'] as const
 const EVENTS = '__key'
 
 /** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
 const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
-/** Memory for a subscription besides its name; an estimate. */
+/** The estimated memory overhead of a subscription, in addition to its name. */
 const SUBSCRIPTION_OVERHEAD_BYTES = 100
 /**
- * Limits for all connections together. Patterns have a lower one, because each costs time at every message.
+ * Limits for all connections together. Patterns have a lower limit, because every message is matched against
+ * every pattern.
  */
 const NAMES_BYTES_MAX = 512 * 1024 * 1024
 const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
 
 /** A message is delivered at once if that takes at most this long, by the estimates below. */
 const QUICK_US = 5000
-/** Time to tell one subscriber, besides the bytes. */
+/** The estimated time to send a message to one subscriber, excluding the cost per byte. */
 const SEND_US = 10
 const BYTES_PER_US = 512
-/** Pairs of a pattern's and a channel's characters that are compared in a microsecond. */
+/** The estimated speed of pattern matching, in character comparisons per microsecond. */
 const COMPARISONS_PER_US = 200
 
 /** Whether such a subscription may receive keyspace events. */
@@ -50,14 +52,17 @@ export class Channels {
   readonly #scheduler: Scheduler
   readonly #deliveries: Deliveries
   #patternSubscriptions = 0
-  /** Bytes of all different patterns. */
+  /** The total length of all distinct patterns. */
   #patternBytes = 0
   readonly #subscribers: Readonly<Record<Kind, Map<string, Set<ClientState>>>> = {
     channels: new Map(),
     patterns: new Map(),
     shardChannels: new Map(),
   }
-  /** The user for whom the subscriptions of a client count: the one who made the first of them. */
+  /**
+   * The user whose quota a client's subscriptions count against: the user who made the client's first
+   * subscription.
+   */
   readonly #owners = new Map<ClientState, string>()
   readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
   readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
@@ -129,15 +134,19 @@ export class Channels {
     return found
   }
 
-  /** Sends a message that `messageBytes` has made to all servers. @returns as `tell` does. */
+  /**
+   * Sends a message encoded by `messageBytes` to all servers. @returns the number of receivers at this
+   * server.
+   */
   publish(payload: Uint8Array): number {
     this.#tellOthers(payload)
     return this.onTold(payload)
   }
 
   /**
-   * Publishes a message that cannot be delivered at once, and resolves to the number of its receivers here.
-   * So its publisher is held back. Null: nothing was done, because `publish` is quick.
+   * Publishes a message that cannot be delivered at once. The promise resolves to the number of receivers at
+   * this server after the delivery, which applies backpressure to the publisher. Returns null and does
+   * nothing if `publish` would be quick.
    */
   publishSlowly(payload: Uint8Array): Promise<number> | null {
     const message = messageIn(payload)
@@ -146,16 +155,17 @@ export class Channels {
     return new Promise((resolve) => this.#deliveries.add(message, resolve))
   }
 
-  /** Handles a message from another server. @returns as `tell` does. */
+  /** Handles a message from another server. @returns the number of receivers at this server. */
   onTold(payload: Uint8Array): number {
     const message = messageIn(payload)
     return message === null ? 0 : this.tell(message.kind, message.channel, message.payload)
   }
 
   /**
-   * Sends a message to the subscribers at this server: now, or behind the messages that wait.
+   * Sends a message to the subscribers at this server, either now or after the queued messages.
    *
-   * @returns their number. It leaves out patterns if the message waits, and they take long to compare.
+   * @returns the number of receivers. Pattern subscribers are not counted if the message is queued and
+   * matching the patterns would take long.
    */
   tell(kind: Message['kind'], channel: string, payload: Uint8Array): number {
     const message = { kind, channel, payload }
@@ -168,7 +178,7 @@ export class Channels {
     return count
   }
 
-  /** Whether a message may have receivers, and the running queue has no time for them. */
+  /** True if a message may have receivers, and the current work item has no time to deliver it. */
   #mustWait({ kind, channel, payload }: Message): boolean {
     const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
     const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
@@ -178,7 +188,7 @@ export class Channels {
     return sendingUs + (byPattern === 0 ? 0 : this.#comparingUs(channel)) > QUICK_US
   }
 
-  /** The longest time that all patterns can take for this channel. */
+  /** Estimates the worst-case time to match all patterns against this channel. */
   #comparingUs(channel: string): number {
     return (this.#patternBytes * (channel.length + 1)) / COMPARISONS_PER_US
   }
@@ -186,7 +196,7 @@ export class Channels {
   *#deliver({ kind, channel, payload }: Message): Delivery {
     let count = 0
     const word = kind === 'channels' ? 'message' : 'smessage'
-    // These are copies, because a client that subscribes again and again must not keep a delivery going.
+    // Iterate over copies, so that a client that keeps resubscribing cannot prolong a delivery forever.
     for (const client of [...(this.#subscribers[kind].get(channel) ?? [])]) {
       if (!client.subscriptions[kind].has(channel)) continue
       client.say((reply) => sayMessage(reply, [word, channel], payload))
@@ -213,7 +223,9 @@ export class Channels {
     for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
   }
 
-  /** The names with subscribers at the port of this client. Each port is a node of its own to clients. */
+  /**
+   * Yields the names that have subscribers at this client's port. Clients see each port as a separate node.
+   */
   *names(asker: ClientState, kind: Kind): Generator<string, void> {
     for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
   }
@@ -226,7 +238,7 @@ export class Channels {
   }
 }
 
-/** Makes the bytes of a message as it travels. @throws {ReplyError} the name of the channel is too long. */
+/** Encodes a message for other servers. @throws {ReplyError} the channel name is too long. */
 export function messageBytes(
   kind: 'channels' | 'shardChannels',
   channel: string,
@@ -241,7 +253,7 @@ export function messageBytes(
   return payload
 }
 
-/** Reads what `messageBytes` has made; null: these are other bytes. */
+/** Decodes the result of `messageBytes`. Returns null if the bytes are malformed. */
 function messageIn(payload: Uint8Array): Message | null {
   const kind = PUBLISHED[payload[0] ?? -1]
   if (kind === undefined || payload.length < HEAD_BYTES) return null

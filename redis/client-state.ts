@@ -2,14 +2,20 @@ import type { Principal } from '../protocol/access.ts'
 import { areaOf } from './databases.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 
-/** The choices of a connection with CLIENT TRACKING. */
+/** The options of CLIENT TRACKING for one connection. */
 export interface TrackingMode {
-  /** The connection that is told instead; null: this connection is told. */
+  /** The id of the connection that receives the invalidations, or null if this connection receives them. */
   readonly redirect: number | null
-  /** Whether the client is told of all keys that begin with one of the prefixes, whatever it has read. */
+  /**
+   * If true, the client gets invalidations for all keys with one of the prefixes, even keys that it has not
+   * read.
+   */
   readonly broadcast: boolean
   readonly prefixes: readonly string[]
-  /** Whether only the reads after CLIENT CACHING YES count, or all but those after CLIENT CACHING NO. */
+  /**
+   * `in`: only reads after CLIENT CACHING YES are tracked. `out`: all reads are tracked, except those after
+   * CLIENT CACHING NO.
+   */
   readonly opt: 'in' | 'out' | null
   readonly noLoop: boolean
 }
@@ -25,9 +31,9 @@ export abstract class ClientState {
   protocol: 2 | 3 = 2
   /** The prefix of all keys in the selected database; empty for database 0. */
   area = areaOf(0)
-  /** Whether the client has said READONLY. */
+  /** True if the client has sent READONLY. */
   readOnly = false
-  /** The choice of CLIENT TRACKING; null: the client caches nothing. */
+  /** The options of CLIENT TRACKING, or null if tracking is off. */
   tracking: TrackingMode | null = null
   /** The choice of CLIENT CACHING for the next command. */
   caching: 'yes' | 'no' | null = null
@@ -38,13 +44,16 @@ export abstract class ClientState {
   }
   abstract principal: Principal | null
   abstract readonly closed: boolean
-  /** Whether the client uses the second port, where the server shows the chains that it follows. */
+  /**
+   * True if the client uses the second port, where this server appears as a replica of the chains that it
+   * follows.
+   */
   abstract readonly follows: boolean
 
   /** Closes the connection soon, and logs the reason. */
   abstract giveUp(reason: string): void
 
-  /** Sends a message that is no reply, such as one of a channel. */
+  /** Sends a message that is not a reply to a request, such as a pub/sub message. */
   abstract say(write: (reply: ReplyWriter) => void): void
 
   get isSubscribed(): boolean {

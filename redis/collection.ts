@@ -14,9 +14,9 @@ import { mixed } from './numbers.ts'
 import { ReplyError, WRONG_TYPE } from './reply-error.ts'
 import type { Space } from './space.ts'
 
-/** A part as commands see it. */
+/** One stored part of a collection, such as a field of a hash. */
 interface KeptPart {
-  /** The rest of its key, behind the kind of the part. */
+  /** The rest of the part's key, after the letter that gives its kind. */
   readonly id: string
   readonly value: Uint8Array
 }
@@ -24,27 +24,30 @@ interface KeptPart {
 export interface CollectionMember {
   readonly name: string
   readonly value: Uint8Array
-  /** The place of the member in the order of all members: 1 to 2^32 - 1. */
+  /** The position of the member in the collection's order: a hash of its name, from 1 to 2^32 - 1. */
   readonly position: number
 }
 
-/** Parts that are read at a time, first and later. Most walks end soon. */
+/** The number of parts that are read in the first page, and in later pages. Most iterations end early. */
 const FIRST_PAGE = 16
 const PAGE = 256
 
-/** The parts of a collection that ends are left to the head if there are more: an entry has its bounds. */
+/**
+ * If a deleted collection has more parts than this, the head deletes them later, because the size of a log
+ * entry is limited.
+ */
 const DELETED_MAX = 1000
-/** Collections up to this size are read as a whole when members are drawn. */
+/** To pick random members, a collection up to this size is read completely. */
 const SHUFFLED_MAX = 256
-/** Members behind a random place, one of which is drawn. */
+/** A random member is picked among this many members after a random position. */
 const NEIGHBOURS = 16
 
 /** The value of a member that has only a name. */
 export const NO_VALUE = new Uint8Array(0)
 
 /**
- * A collection as a program sees and changes it. Its members lie in the order of a hash of their names. So
- * the place of a member is a number, which can be the cursor of a scan, and a random place leads to a random
+ * A collection as a program reads and changes it. Its members are ordered by a hash of their names. So a
+ * member's position is a number, which can be the cursor of a scan, and a random position leads to a random
  * member.
  */
 export class Collection {
@@ -53,8 +56,8 @@ export class Collection {
   /** Number of members. */
   size: number
   /**
-   * A number that the type keeps: where a list begins. For all other types, it is 1 once Redis would no
-   * longer store such a collection in its compact form, to which it never returns.
+   * A number whose meaning depends on the type. For a list, it is the number of the first item. For other
+   * types, it is 1 once Redis would no longer use its compact encoding. Redis never returns to that encoding.
    */
   detail: number
   readonly #root: Root
@@ -98,7 +101,7 @@ export class Collection {
     return true
   }
 
-  /** Yields the members from a place on. */
+  /** Yields the members from the given position on. */
   *members(position = 0): Generator<CollectionMember, void> {
     for (const { id, value } of this.parts(this.#member, positionText(position))) {
       const name = id.slice(POSITION_BYTES)
@@ -107,9 +110,9 @@ export class Collection {
   }
 
   /**
-   * Draws random members, all different unless `repeats`.
+   * Picks random members, which are distinct unless `repeats` is set.
    *
-   * @param random - returns a number from 0 up to, but without, 1.
+   * @param random - returns a number in [0, 1).
    */
   draw(count: number, random: () => number, repeats = false): readonly CollectionMember[] {
     if (this.size > SHUFFLED_MAX && count * NEIGHBOURS < this.size)
@@ -139,7 +142,10 @@ export class Collection {
     return drawn
   }
 
-  /** Draws one of the members that follow a random place: the first of them may have much room before it. */
+  /**
+   * Picks one of several members after a random position. Always picking the first would favour members that
+   * follow a large gap.
+   */
   #drawOne(random: () => number): CollectionMember {
     let skipped = Math.floor(random() * NEIGHBOURS)
     for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
@@ -163,7 +169,10 @@ export class Collection {
     this.#space.deleteItem(this.#keyOf(kind, id))
   }
 
-  /** Yields the parts of a kind in the order of their ids, the first of them at `from` or behind it. */
+  /**
+   * Yields the parts of one kind in the order of their ids, starting at the first id that is not less than
+   * `from`.
+   */
   *parts(kind: string, from: string): Generator<KeptPart, void> {
     const prefix = this.#keyOf(kind, '')
     const first = this.part(kind, from)
@@ -176,7 +185,10 @@ export class Collection {
     }
   }
 
-  /** Removes different members that it has, and closes it. If a large one ends, only its root is deleted. */
+  /**
+   * Removes the given members, which must exist and be distinct, and calls `close`. If that empties a large
+   * collection, only its root is deleted.
+   */
   removeAll(names: readonly string[], remove = (name: string) => this.delete(name)): void {
     if (names.length === 0) return
     if (names.length === this.size && this.size > DELETED_MAX) return this.#space.delete(this.key)
@@ -184,7 +196,9 @@ export class Collection {
     this.close()
   }
 
-  /** Writes the root anew, as every change of a part needs. The collection ends with its last member. */
+  /**
+   * Rewrites the root, which is required after any change of a part. A collection without members is deleted.
+   */
   close(): void {
     if (this.size === 0) {
       this.#space.delete(this.key)
@@ -197,7 +211,10 @@ export class Collection {
   }
 }
 
-/** Opens the collection of a key; null if there is none. @throws {ReplyError} the key holds another type. */
+/**
+ * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
+ * another type.
+ */
 export function collectionAt(space: Space, key: Key, ...types: readonly CollectionType[]): Collection | null {
   const found = space.item(key)
   if (found === null) return null
@@ -206,14 +223,17 @@ export function collectionAt(space: Space, key: Key, ...types: readonly Collecti
   return new Collection(space, key, root)
 }
 
-/** Opens the collection of a key, or begins a new one. @throws {ReplyError} the key holds another type. */
+/** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
 export const openCollection = (space: Space, key: Key, type: CollectionType): Collection =>
   collectionAt(space, key, type) ?? new Collection(space, key, { type, born: space.seq, counts: [0, 0] })
 
 const positionText = (position: number): string => numberText(position).slice(-POSITION_BYTES)
 const idOf = (name: string): string => positionText(positionOf(name)) + name
 
-/** A hash of 32 bits, without 0: FNV-1a, mixed once more, because it leaves similar names side by side. */
+/**
+ * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close
+ * values for similar names.
+ */
 function positionOf(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)

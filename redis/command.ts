@@ -1,4 +1,4 @@
-/** What the listener knows about a command: its arguments, where its keys are, and how it is carried out. */
+/** What the listener knows about a command: its arguments, where its keys are, and how it is executed. */
 
 import { refuseKey } from '../chain/commands/refusals.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
@@ -26,13 +26,16 @@ type Flag =
 /** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
 export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
-/** Runs a read of the collection at its first argument, and yields after each member, where it may pause. */
+/**
+ * Reads the collection that the first argument names. It yields after each member, so that the read can
+ * pause.
+ */
 export type Steps = (space: Space, args: Args, reply: ReplyWriter) => Generator<void, void>
 
-/** A command as a replica knows it. */
+/** The description of a command that a replica needs. */
 export interface Command {
   readonly name: string
-  /** Number of arguments, the name included; negative: at least so many. */
+  /** The number of arguments, including the command name. A negative value -n means at least n. */
   readonly arity: number
   readonly flags: readonly Flag[]
   /** Positions of its keys among the arguments; a negative `last` counts from the end. */
@@ -42,13 +45,21 @@ export interface Command {
   readonly group: string
   readonly summary: string
   readonly subcommands?: readonly string[]
-  /** Carries the command out on a snapshot, perhaps several times. Absent: it is no command on keys. */
+  /**
+   * Executes the command on a snapshot, possibly more than once. Absent for commands that do not access keys.
+   */
   readonly run?: Run
-  /** Does the same as `run`, but can go on in a later piece of work (long-reads.ts). */
+  /** Does the same as `run`, but can pause and resume later (long-reads.ts). */
   readonly steps?: Steps
-  /** Remembers the script of a request at the server of its client, although another server may run it. */
+  /**
+   * Caches the request's script at the server that the client is connected to, even if another server runs
+   * it.
+   */
   readonly remember?: (args: Args, scripts: Scripts) => void
-  /** Turns a request that only this server understands into one that all do. Null: it cannot. */
+  /**
+   * Converts a request that depends on this server's state, such as EVALSHA, to one that any server can run.
+   * Returns null if that is impossible.
+   */
   readonly complete?: (args: Args, scripts: Scripts) => Args | null
 }
 
@@ -58,7 +69,7 @@ export interface Request<Known extends Command = Command> {
   readonly args: Args
 }
 
-/** Makes the `run` and the `steps` of a command. */
+/** Builds a command's `run` and `steps` from one generator. */
 export const inSteps = (steps: Steps): Pick<Command, 'run' | 'steps'> => ({
   steps,
   run: (space, args, reply) => {
@@ -71,12 +82,14 @@ export const isWrite = ({ flags }: Pick<Command, 'flags'>): boolean => flags.inc
 export const takes = ({ arity }: Pick<Command, 'arity'>, args: Args): boolean =>
   arity > 0 ? args.count === arity : args.count >= -arity
 
-/** @throws {ReplyError} the command takes another number of arguments. */
+/** @throws {ReplyError} the request has the wrong number of arguments. */
 export function checkArity(command: Pick<Command, 'arity'>, args: Args, name: string): void {
   if (!takes(command, args)) throw new ReplyError(wrongArity(name))
 }
 
-/** Finds the keys of a command whose arity is right. @throws {ReplyError} as `checkKeySizes` does. */
+/**
+ * Finds the keys of a request whose number of arguments is valid. @throws {ReplyError} see `checkKeySizes`.
+ */
 export function keysOf(command: Command, args: Args): Key[] {
   const keys = keysNamed(command, args)
   checkKeySizes(keys)
@@ -84,9 +97,9 @@ export function keysOf(command: Command, args: Args): Key[] {
 }
 
 /**
- * Refuses keys that no replica would take, before they are hashed, sorted into slots or sent on by a proxy.
+ * Refuses keys that no replica would accept, before they are hashed to slots or forwarded by a proxy.
  *
- * @throws {ReplyError} one is too long, or they are too many.
+ * @throws {ReplyError} a key is too long, or there are too many keys.
  */
 export function checkKeySizes(keys: readonly Key[]): void {
   for (const key of keys)
@@ -105,14 +118,14 @@ function keysNamed(command: Command, args: Args): Key[] {
   return keys
 }
 
-/** The name with its subcommand, as errors show it. */
+/** Returns the name of the command with its subcommand, as used in error messages. */
 export function fullName({ name, subcommands = [] }: Command, args: Args): string {
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
 export const keyAt = (args: Args, index: number): Key => asKey(args.area + args.text(index))
 
-/** Reads so many keys from a position on. Default: all arguments that are left. */
+/** Reads `count` keys, starting at argument `first`. Default: all remaining arguments. */
 export function keysFrom(args: Args, first: number, count = args.count - first): Key[] {
   const keys: Key[] = []
   for (let i = first; i < first + count; i++) keys.push(keyAt(args, i))

@@ -1,6 +1,6 @@
 /**
- * One connection. Its requests take effect one after the other, as in Redis. Commands on keys go through its
- * pipeline. Any other command waits until those before it have been answered.
+ * One client connection. Its requests are executed in order, as in Redis. Commands on keys go through the
+ * connection's pipeline. Any other command waits until all earlier requests have been answered.
  */
 
 import type { Principal } from '../protocol/access.ts'
@@ -28,7 +28,9 @@ const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
 export interface ConnectionListener extends ListenerServices {
-  /** The buffer that all connections share: the replies of one are sent before the next writes its own. */
+  /**
+   * The reply buffer that all connections share. One connection sends its replies before the next one writes.
+   */
   readonly reply: ReplyWriter
   readonly unauthenticated: UnauthenticatedClients
   /** Counts the replies that clients have not read yet. */
@@ -58,7 +60,7 @@ export class Connection extends ClientState implements RedisSession {
   readonly #reader = new RequestReader(LIMITS)
   #task = false
   #answer: Answer | null = null
-  /** The next request, while it waits for those before it. */
+  /** The next request, while it waits for earlier requests to finish. */
   #held: Args | null = null
   #broken: string | null = null
   /** Whether the client has closed its sending side. */
@@ -108,7 +110,10 @@ export class Connection extends ClientState implements RedisSession {
     })
   }
 
-  /** The user who logged in, or whom the certificate names. That user may be created later. */
+  /**
+   * The user who logged in, or the user named in the TLS certificate. The certificate is checked on each
+   * call, because its user may be created after the connection opens.
+   */
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
     const known = this.listener.access.identify?.(this.#socket) ?? null
@@ -161,15 +166,19 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#isQueued) this.#balance()
   }
 
-  /** The requests that have arrived are still carried out and answered. Then the connection is closed. */
+  /**
+   * Handles the client's half-close. Requests that have arrived are still executed and answered, and then the
+   * connection is closed.
+   */
   #onSentAll(): void {
     this.#hasSentAll = true
-    // The client may be gone altogether. That only shows when a reply is sent, and there may be none.
+    // The client may have disappeared. Only sending a reply would detect that, and there may be none, so set
+    // a timeout.
     this.#socket.setTimeout(LIMITS.deadlockMs)
     this.queue.wake()
   }
 
-  /** A client may send a request and hang up at once. If that is a write, it still gets its turn. */
+  /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
   #onHangUp(): void {
     this.queue.isAbandoned = true
     if (!this.#isQueued) this.#onClose()
@@ -198,7 +207,7 @@ export class Connection extends ClientState implements RedisSession {
     try {
       this.#loop(reply)
     } catch (error) {
-      // The fault is in no command, so it is unknown which requests have been sent or answered.
+      // The error did not come from one command, so it is unknown which requests have been sent or answered.
       reply.rewind(0)
       this.kill()
       this.listener.host.errorFor(error)
@@ -230,7 +239,7 @@ export class Connection extends ClientState implements RedisSession {
     }
   }
 
-  /** Lets others be served: a small packet can hold hours of work. */
+  /** Yields to other connections, because a small packet can contain hours of work. */
   #rest(): void {
     this.#isQueued = true
     this.queue.wake()
@@ -248,8 +257,8 @@ export class Connection extends ClientState implements RedisSession {
   }
 
   /**
-   * Earlier replies are still sent. CLIENT REPLY ON is answered itself. While replies are off, there is none
-   * to skip.
+   * Sets the mode of CLIENT REPLY. Replies to earlier requests are still sent, and CLIENT REPLY ON gets a
+   * reply. SKIP has no effect while replies are off.
    */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void {
     if (mode === 'skip-next' && this.#replies === 'none') return
@@ -287,12 +296,15 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#broken !== null || this.#hasSentAll) this.end()
   }
 
-  /** Whether no request is being carried out. */
+  /** Whether no request is being executed. */
   get #isIdle(): boolean {
     return this.pipeline.isEmpty && !this.#task
   }
 
-  /** Writes the known replies, and asks the store. @returns false if the next request has to wait. */
+  /**
+   * Writes the available replies, and sends pending reads to the store. @returns false if the next request
+   * has to wait.
+   */
   #advance(reply: ReplyWriter): boolean {
     if (this.#answer !== null) {
       const answer = this.#answer
@@ -304,7 +316,9 @@ export class Connection extends ClientState implements RedisSession {
     return !this.#task && this.pipeline.advance(reply)
   }
 
-  /** Carries out a request or sends it on its way. @returns false if it has to wait for those before it. */
+  /**
+   * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
+   */
   #take(args: Args, reply: ReplyWriter): boolean {
     let atOnce = false
     try {
@@ -335,7 +349,10 @@ export class Connection extends ClientState implements RedisSession {
     }
   }
 
-  /** Counts a request. CLIENT CACHING holds for the next request other than CLIENT, or its transaction. */
+  /**
+   * Counts a request, and resets CLIENT CACHING. That setting applies to the next request other than CLIENT,
+   * or to the whole next transaction.
+   */
   #taken(isClient: boolean): true {
     this.listener.statistics.commands++
     if (!isClient && !this.multi.isOpen) this.caching = null
@@ -353,10 +370,11 @@ export class Connection extends ClientState implements RedisSession {
     return true
   }
 
-  /** Carries out a command on the connection or the server, once those before it have been answered. */
+  /** Executes a command on the connection or the server, once all earlier requests have been answered. */
   #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
     if (!this.#isIdle) return false
-    // Whoever wants no replies still hears messages, and that it is subscribed is one.
+    // A client that has switched replies off still gets push messages, which include subscription
+    // confirmations.
     if (this.#isSilent && name.endsWith('subscribe')) {
       this.say((message) => serve(this, args, message, false))
       return true
@@ -426,7 +444,7 @@ export class Connection extends ClientState implements RedisSession {
 
   say(write: (reply: ReplyWriter) => void): void {
     if (this.#closed || this.#ending) return
-    // Keep the order: replies that were just written have not been sent yet.
+    // Keep the order: the replies that were just written have not been sent yet.
     if (this.#working && !this.#isSilent) return write(this.listener.reply)
     const reply = new ReplyWriter(256)
     reply.protocol = this.protocol

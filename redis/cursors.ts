@@ -1,10 +1,12 @@
 /**
- * Cursors of SCAN. They are integers of 53 bits, because some clients keep them as doubles. From high to low:
+ * Cursors of SCAN. They are 53-bit integers, because some clients store them as doubles. From high bits to
+ * low, a cursor contains:
  *
- * - a hash of the next key, the *anchor*, by which every server that has the keys can find the position;
- * - a hash of the user and of the scanned slots. So a made-up number is nearly always refused, and so is the
- *   cursor of another shard: a client that takes each page from another shard would never finish;
- * - the number of the scan, by which a server remembers how far it was.
+ * - a hash of the next key, the *anchor*. With it, any server that has the keys can find the position;
+ * - a hash of the user and of the scanned slots. So an invented cursor is nearly always refused, and so is
+ *   the cursor of another shard. Otherwise a client that asks a different shard for each page would never
+ *   finish;
+ * - the number of the scan, under which a server remembers its last position.
  */
 import type { Rng } from '../client/core/events.ts'
 import type { Key } from '../protocol/ids.ts'
@@ -13,13 +15,13 @@ import { sha1 } from './sha1.ts'
 
 /** The position of a scan. It names no chain, so it stays valid when slots move. */
 export interface ScanPosition {
-  /** The slots that the port showed when the scan began. */
+  /** The slots that were visible at this port when the scan began. */
   readonly slots: readonly SlotRange[]
-  /** The last key that was shown; null: none yet. */
+  /** The last key that was returned, or null at the start. */
   readonly after: Key | null
 }
 
-/** Number of scans of each user that are remembered. */
+/** The number of scans that are remembered for each user. */
 const SCANS = 2 ** 11
 const SCOPES = 2 ** 9
 const ANCHORS = 2 ** 33
@@ -32,14 +34,14 @@ export class Cursors {
   readonly #rng: Rng
   readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
 
-  /** Makes the cursors of the user with this name. */
+  /** `owner` is the name of the user to whom the cursors belong. */
   constructor(owner: string, rng: Rng) {
     this.#rng = rng
     this.#owner = owner
   }
 
   /**
-   * Makes the cursor for the next page.
+   * Creates the cursor for the next page.
    * @param before - the cursor that the client sent.
    * @param next - the key that follows `position`.
    */
@@ -56,7 +58,10 @@ export class Cursors {
     return number <= Number.MAX_SAFE_INTEGER && Math.floor(number / SCANS) % SCOPES === this.#scopeOf(slots)
   }
 
-  /** Where this server was in the scan at its last answer; `isExact`: no other server has answered since. */
+  /**
+   * Returns the position of the scan at this server's last answer. `isExact` is true if no other server has
+   * answered a page since then.
+   */
   lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS)
     return last === undefined ? null : { position: last.position, isExact: last.cursor === cursor }

@@ -18,11 +18,17 @@ export const NUMBERED = asKey(NAME)
 /** Whether a key belongs to a database other than 0. */
 export const isOfOthers = (key: Key): boolean => key.startsWith(NAME) && inDatabase(key).database !== '0'
 
-/** Returns the greatest key in the database of a key, which must not be 0. A scan can go on after it. */
+/**
+ * Returns the greatest possible key in the same database as `key`, so that a scan can skip the rest of that
+ * database. It must not be database 0.
+ */
 export const endOfDatabase = (key: Key): Key =>
   asKey(areaOf(Number(inDatabase(key).database)).padEnd(KEY_BYTES_MAX, '\xff'))
 
-/** The number of a key's database, and its name there. `redis-db-99/a` is a key of database 0. */
+/**
+ * Splits a stored key into its database number and its name in that database. `redis-db-99/a` belongs to
+ * database 0.
+ */
 export function inDatabase(key: Key): { readonly database: string; readonly name: string } {
   const match = key.startsWith(NAME) ? /^redis-db-([1-9]\d?)\//.exec(key) : null
   const [area = '', database = '0'] = match ?? []

@@ -1,9 +1,12 @@
-/** Messages that wait for their subscribers, because one of them can be more work than one piece may be. */
+/**
+ * A queue of pub/sub messages. Delivering one message can take too long for one work item, so it is done in
+ * steps.
+ */
 import type { Scheduler, WorkQueue } from '../server/scheduler.ts'
 
-/** Memory of all waiting messages. Above it they are given up. */
+/** The memory limit for all queued messages. If it is exceeded, all of them are dropped. */
 const WAITING_BYTES_MAX = 128 * 1024 * 1024
-/** Memory for a waiting message besides its bytes; an estimate. */
+/** The estimated memory overhead of a waiting message, in addition to its bytes. */
 const MESSAGE_BYTES = 400
 
 export interface Message {
@@ -12,7 +15,10 @@ export interface Message {
   readonly payload: Uint8Array
 }
 
-/** Compares one pattern, or tells one subscriber, at each step. It returns the number of receivers. */
+/**
+ * A delivery in progress. Each step matches one pattern or sends to one subscriber. It returns the number of
+ * receivers.
+ */
 export type Delivery = Generator<void, number>
 
 interface Waiting {
@@ -23,7 +29,7 @@ interface Waiting {
 
 interface Subscribers {
   deliver(message: Message): Delivery
-  /** These messages will not be delivered. */
+  /** Called with the messages that were dropped. */
   onLost(messages: readonly Message[]): void
 }
 
@@ -47,7 +53,8 @@ export class Deliveries {
     this.#waiting.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
     if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
-    // Only a publisher at this server can be held back, and only outside of transactions and scripts.
+    // Drop the queue. Backpressure is possible only for publishers at this server, and only outside
+    // transactions and scripts.
     const lost = [...this.#waiting]
     for (const waiting of lost) this.#end(waiting, 0)
     this.#subscribers.onLost(lost.map(({ message }) => message))

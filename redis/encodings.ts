@@ -1,4 +1,4 @@
-/** The names of the forms in which Redis would store a value, as `OBJECT ENCODING` shows them. */
+/** The names of the encodings that Redis would use for a value, as `OBJECT ENCODING` returns them. */
 import { type CollectionType, rootOf } from '../protocol/collections.ts'
 import { textOf, toInt64 } from './numbers.ts'
 
@@ -19,7 +19,7 @@ export function isCompact(type: CollectionType, { size, name, value }: Added): b
   return size <= LISTPACK_MEMBERS_MAX && Math.max(name.length, value.length) <= LISTPACK_BYTES_MAX
 }
 
-/** The compact form of each type and the other one. */
+/** The compact and the general encoding of each type. */
 const FORMS: Readonly<Record<CollectionType, readonly [string, string]>> = {
   hash: ['listpack', 'hashtable'],
   set: ['intset', 'hashtable'],
@@ -27,7 +27,7 @@ const FORMS: Readonly<Record<CollectionType, readonly [string, string]>> = {
   list: ['quicklist', 'quicklist'],
 }
 
-/** The form in which Redis would store such a value. */
+/** Returns the encoding that Redis would use for this value. */
 export function encodingOf(value: Uint8Array): string {
   const root = rootOf(value)
   if (root !== null) return FORMS[root.type][root.counts[1] === 0 ? 0 : 1]

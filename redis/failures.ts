@@ -6,8 +6,8 @@ import { CROSS_SLOT, TOO_LONG } from './reply-error.ts'
 import type { Topology } from './topology.ts'
 
 /**
- * Clients repeat a request after MOVED, CLUSTERDOWN or TRYAGAIN, so these are only sent if nothing has
- * happened. A write with an unknown outcome is answered UNCERTAIN, which no client repeats by itself.
+ * Clients retry a request after MOVED, CLUSTERDOWN or TRYAGAIN, so these errors are sent only if the request
+ * had no effect. A write with an unknown outcome gets UNCERTAIN, which no client retries automatically.
  */
 export function failureText({ code, message }: Failure, key: Key | null, topology: Topology): string {
   if (ERRORS[code].retry === 'after-refresh')

@@ -1,12 +1,13 @@
 /**
- * Tells apart the exceptions that end a server from those that only end a request. A command works on a
- * private buffer, so its failure leaves nothing behind. The store may be half changed after an exception.
+ * Distinguishes exceptions that must stop the server from those that only fail a request. A command works on
+ * a private buffer, so its failure changes nothing. An exception in the store may leave the store half
+ * changed.
  */
 import { InvariantViolation } from '../protocol/invariants.ts'
 
 const ofStore = new WeakSet<object>()
 
-/** Calls the store or a replica. Whatever it throws is fatal. */
+/** Calls the store or a replica, and marks any exception from it as fatal. */
 export function inStore<T>(call: () => T): T {
   try {
     return call()

@@ -5,13 +5,16 @@ import type { Args } from './request-reader.ts'
 /** Longest pattern that a client may send. */
 export const PATTERN_BYTES_MAX = 1024
 
-/** After so many steps the slow but bounded algorithm takes over. Most patterns are decided long before. */
+/**
+ * After this many steps of backtracking, a slower algorithm with a bounded cost takes over. Most patterns
+ * need far fewer steps.
+ */
 const SIMPLE_STEPS = 4096
 
 /** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
 export function matchesGlob(pattern: string, text: string): boolean {
   let [p, t] = [0, 0]
-  // After a mismatch, go on behind the last star, one character later.
+  // After a mismatch, backtrack to the last `*`, and let it match one more character.
   let [star, mark] = [-1, 0]
   for (let steps = 0; steps < SIMPLE_STEPS; ) {
     if (pattern[p] === '*') {
@@ -21,7 +24,7 @@ export function matchesGlob(pattern: string, text: string): boolean {
     }
     if (t === text.length && p >= pattern.length) return true
     const next = t < text.length ? matchOne(pattern, p, text.charCodeAt(t)) : -1
-    // A class of characters takes a step for each of them.
+    // A character class costs one step for each of its characters.
     if (star >= 0) steps += Math.max(1, (next < 0 ? ~next : next) - p)
     if (next >= 0) {
       p = next
@@ -31,7 +34,7 @@ export function matchesGlob(pattern: string, text: string): boolean {
       t = ++mark
     } else return false
   }
-  // The text before the last star matches. The rest could need a step for each pair of characters.
+  // The text before the last `*` matches. Backtracking over the rest could take quadratic time.
   return matchesAllAtOnce(pattern.slice(star), text.slice(mark))
 }
 
@@ -39,8 +42,8 @@ const WORD_BITS = 32
 
 /**
  * Follows all possible matches at the same time (the Shift-And algorithm of Baeza-Yates and Gonnet). The
- * pattern is a row of places that take one character each. Bit `n` of `reached`: the text so far matches the
- * first `n` places.
+ * pattern is a sequence of positions that match one character each. Bit `n` of `reached` is set if the text
+ * so far matches the first `n` positions.
  */
 function matchesAllAtOnce(pattern: string, text: string): boolean {
   const { starts, starred } = placesOf(pattern)
@@ -71,7 +74,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
   return ((last >>> (starts.length % WORD_BITS)) & 1) === 1
 }
 
-/** Finds where each place begins in the pattern, and which places follow a star. */
+/** Finds the index in the pattern at which each position begins, and the positions that follow a `*`. */
 function placesOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const [starts, starred]: [number[], number[]] = [[], []]
   for (let at = 0; at < pattern.length; ) {
@@ -88,9 +91,9 @@ function placesOf(pattern: string): { readonly starts: number[]; readonly starre
 }
 
 /**
- * Matches one character against the place at `at`, which is no star.
- * @returns the index of the next place; its complement (`~`), which is below 0, if the character does not
- * match.
+ * Matches one character against the pattern element at index `at`, which must not be `*`.
+ * @returns the index of the next element. If the character does not match, it returns the complement (`~`) of
+ * that index, which is negative.
  */
 function matchOne(pattern: string, at: number, code: number): number {
   const c = pattern[at]
@@ -119,7 +122,7 @@ function matchClass(pattern: string, start: number, code: number): number {
   return found === negated ? ~end : end
 }
 
-/** The text with which every match begins. */
+/** Returns the literal prefix that every match of the pattern has. */
 export function prefixOf(pattern: string): string {
   const special = pattern.search(/[*?[\\]/)
   return special < 0 ? pattern : pattern.slice(0, special)

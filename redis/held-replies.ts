@@ -1,9 +1,9 @@
 import type { Failure, ReadResult } from '../protocol/commands.ts'
 
 /**
- * Counts the memory for replies that cannot be sent yet, of all connections together: values that were read,
- * and replies of transactions that wait for their commit. `HeldBytes` counts sent replies that clients do not
- * read.
+ * Counts the memory of replies that cannot be sent yet, for all connections together: values that were read,
+ * and replies of transactions that wait for their commit. Replies that were sent but not yet read by the
+ * client are counted by `HeldBytes` instead.
  */
 export class HeldReplies {
   readonly #bytesMax: number
@@ -21,7 +21,10 @@ export class HeldReplies {
     return new Holding(this)
   }
 
-  /** Counts more bytes, or fewer. @returns a failure if that would exceed the limit; then nothing changes. */
+  /**
+   * Adds `bytes`, which may be negative. @returns a failure if that would exceed the limit. The count then
+   * stays unchanged.
+   */
   add(bytes: number): Failure | null {
     if (this.#bytes + bytes > this.#bytesMax) {
       const message = `OOM the replies of all clients together have more than ${this.#bytesMax} bytes; try again later`
@@ -41,7 +44,10 @@ export class Holding {
     this.#all = all
   }
 
-  /** Holds the values of a read. Many reads may be answered at once. @returns a failure if it is too much. */
+  /**
+   * Counts the values of a read result, because many reads may complete at once. @returns the result, or a
+   * failure if the limit is exceeded.
+   */
   values(result: ReadResult | Failure): ReadResult | Failure {
     if (result.type !== 'values') return result
     const bytes = result.values.reduce((sum, value) => sum + (value?.value.length ?? 0), 0)

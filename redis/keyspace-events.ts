@@ -1,10 +1,12 @@
 /**
- * Keyspace events. While a client of this server listens, each committed change becomes `set`, `expire` (a
- * value with a time to live was set), `del` or `expired`; a change of a hash becomes `hset`, `hdel`, `expire`
- * or `persist`, and one of another collection accordingly. A server that leads chains only sends the events
- * of those, so that a client that listens at all masters gets each event once.
+ * Keyspace events. While a client of this server subscribes to them, each committed change produces `set`,
+ * `expire` (a value with a time to live was set), `del` or `expired`. A change of a hash produces `hset`,
+ * `hdel`, `expire` or `persist`, and other collections have similar events. A server that is the head of some
+ * chains sends only the events of these chains, so that a client that subscribes at all masters gets each
+ * event once.
  *
- * Redis has no message for a gap in the events. So a subscriber that may have missed one is disconnected.
+ * Redis has no message that reports a gap in the events. So a subscriber that may have missed an event is
+ * disconnected.
  */
 
 import type { FeedItem, ReadChange } from '../client/chain-feed.ts'
@@ -60,7 +62,7 @@ function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly
   return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
 }
 
-/** Puts classes into Redis's order. Null: one of the characters is no class. */
+/** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
 export function eventClasses(text: string): string | null {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
   const given = new Set(text.replace('A', ALL_CLASSES))
@@ -78,9 +80,9 @@ export class KeyspaceEvents implements ChangeListener {
   /** The value of `notify-keyspace-events`. */
   classes: string
   readonly #listener: EventsListener
-  /** The chains that were reported at the last tick. */
+  /** The chains whose events this server was sending at the last tick. */
   #before: readonly ChainConfig[] = []
-  /** When the subscribers were last disconnected, or the first of them came. */
+  /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
   /** The last change of each chain. */
   readonly #last = new Map<ChainId, ReadChange>()
@@ -115,7 +117,7 @@ export class KeyspaceEvents implements ChangeListener {
     for (const { chain, change } of items) {
       const last = this.#last.get(chain)
       this.#last.set(chain, change)
-      // However many fields a command sets, it is one event.
+      // A command produces only one event, even if it sets many fields.
       if (last !== undefined && isSameEvent(last, change)) continue
       if (reported?.some((config) => config.chain === chain) ?? true) this.#tell(change)
     }
@@ -126,7 +128,10 @@ export class KeyspaceEvents implements ChangeListener {
       this.#disconnect('some of them were lost')
   }
 
-  /** A proxy has promised the events of all slots; another server those of the chains that it reports. */
+  /**
+   * Disconnects subscribers that have missed earlier events. At a proxy this applies to any new slot, and at
+   * another server only to the chains whose events it sends.
+   */
   onBegun(added: ChainId | null): void {
     if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
       this.#disconnect('it has subscribed before this server followed all its chains')
@@ -140,7 +145,10 @@ export class KeyspaceEvents implements ChangeListener {
     else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
   }
 
-  /** Returns the chains that are reported now. It disconnects the subscribers if slots have left them. */
+  /**
+   * Returns the chains whose events this server sends now. If they have lost slots, it disconnects the
+   * subscribers.
+   */
   #checkReported(): readonly ChainConfig[] {
     const reported = this.#reported
     if (!this.#listener.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
@@ -152,7 +160,7 @@ export class KeyspaceEvents implements ChangeListener {
   #disconnect(reason: string): void {
     const { changes, channels, ports } = this.#listener
     this.#sinceMs = ports.timers.nowMs()
-    // Where there are no events at all, a subscriber of `*` only wants what is published.
+    // If keyspace events are off, a subscriber of `*` expects only published messages, and misses nothing.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
     // Rule: silent-subscriber
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
@@ -171,7 +179,10 @@ export class KeyspaceEvents implements ChangeListener {
   }
 }
 
-/** Whether both are changes of fields of the same hash, made by one entry in the same way. */
+/**
+ * True if both changes belong to one event: the same log entry changed fields of the same hash in the same
+ * way.
+ */
 function isSameEvent(one: ReadChange, other: ReadChange): boolean {
   if (one.field === null || other.field === null || one.seq !== other.seq) return false
   return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)

@@ -1,6 +1,6 @@
 /**
- * The keys that a connection finds at its port: all keys at a proxy, otherwise those in the slots of some
- * chains. They are read by the client library's scan, which goes on across moves of slots.
+ * The keys that are visible at a connection's port: all keys at a proxy, and otherwise the keys of some
+ * chains. They are read with the client library's scan, which continues correctly when slots move.
  */
 import { endOfPage, type Scanned, scanAll } from '../client/scan.ts'
 import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
@@ -26,23 +26,26 @@ import type { Route } from './topology.ts'
 
 export interface KeyRange {
   readonly slots: readonly SlotRange[]
-  /** The beginning of the keys. Default: none. */
+  /** Only keys with this prefix are read. Default: all keys. */
   readonly prefix?: string
-  /** Begins after this key. Default: with the first one. */
+  /** The scan starts after this key. Default: at the first key. */
   readonly after?: Key | null
-  /** About how many keys the caller is going to take. Default: all. */
+  /** An estimate of how many keys the caller will take. Default: all. */
   readonly count?: number
-  /** Whether the slots are those of a client's cursor, so that a repetition would ask for the same ones. */
+  /**
+   * True if the slots come from a client's cursor. A retry would then ask for the same slots, and could not
+   * succeed if they have moved.
+   */
   readonly hasCursor?: boolean
 }
 
 export const PAGE_KEYS = 1000
-/** A command gives up if the chains refuse its map for this long. */
+/** A command gives up if the chains keep rejecting its slot map for this long. */
 export const MOVE_PATIENCE_MS = 10_000
 const PAGE_KEYS_MIN = 16
 const ALL = asKey('')
 
-/** The chains whose keys clients find at this port. */
+/** Returns the chains whose keys are visible at this port. */
 export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>): readonly Route[] {
   const { routes } = session.listener.topology
   if (session.listener.proxies) return routes
@@ -68,7 +71,10 @@ function chainsOf(
 const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
   ask<ReadResult>(store, (done) => store.read(chain, command, done))
 
-/** Turns an error of the store into the reply to a read, which may be repeated. Other errors stay. */
+/**
+ * Converts a store error during a read, which is safe to retry, to an error reply. Other errors are returned
+ * unchanged.
+ */
 export function asReplyError({ topology }: ListenerServices, error: unknown): unknown {
   if (!(error instanceof StoreError)) return error
   const { message } = error
@@ -102,8 +108,8 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
 }
 
 /**
- * Reads the keys of the session's database in byte order. It only looks at keys that the user may read, so
- * that neither cursors nor time tell how many others there are.
+ * Reads the keys of the session's database in byte order. It examines only keys that the user may read, so
+ * that neither cursors nor timing reveal how many other keys exist.
  */
 export async function* databaseKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
   const skipsOthers = session.listener.proxies && session.area === ''
@@ -124,12 +130,14 @@ export async function* databaseKeys(session: RedisSession, range: KeyRange): Asy
   }
 }
 
-/** A page after this key is empty, so it does not wait for the head's verdict on expired keys. */
+/**
+ * A scan after this key returns an empty page, so it never waits for the head to decide about expired keys.
+ */
 const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
 
 /**
- * Asks the chains for the number of their keys, which takes no scan. Null: a chain does not know it because
- * of a move, or some keys are of other databases than 0.
+ * Asks the chains for their key counts, which needs no scan. Returns null if a chain does not know its count
+ * because slots are moving, or if a database other than 0 has keys.
  */
 export async function totalOfChains(session: RedisSession): Promise<number | null> {
   const { listener } = session
@@ -151,7 +159,7 @@ export async function totalOfChains(session: RedisSession): Promise<number | nul
   return sumOf(await Promise.all(chainsOf(listener, { slots: shownSlots(session) }).map(countIn)))
 }
 
-/** Returns the number of keys by this server's replicas, without asking anybody; null: it is not known. */
+/** Returns the number of keys according to this server's own replicas, or null if they do not know it. */
 export function totalHere(session: RedisSession): number | null {
   if (session.listener.proxies) return null
   return sumOf(shownRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
@@ -160,7 +168,9 @@ export function totalHere(session: RedisSession): number | null {
 const sumOf = (counts: readonly (number | null)[]): number | null =>
   counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)
 
-/** Counts the keys of each database. Null: that takes a scan of more than `scannedMax` keys. */
+/**
+ * Counts the keys of each database. Returns null if that would need a scan of more than `scannedMax` keys.
+ */
 export async function countsByDatabase(
   session: RedisSession,
   scannedMax: number,

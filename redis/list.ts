@@ -1,22 +1,22 @@
 /**
- * Lists as collections. Each item is a part under a number, and the numbers are consecutive. The root keeps
- * the first one. So both ends grow by one part, and any index is found at once.
+ * Lists, stored as collections. Each item is a part whose id is a number, and the numbers are consecutive.
+ * The root stores the first number. So a push at either end writes one part, and any index takes one lookup.
  */
 import { MEMBERS, numberText } from '../protocol/collections.ts'
 import type { Collection } from './collection.ts'
 
 export type End = 'left' | 'right'
 
-/** The number of the first item of a new list, from which it can grow to both sides. */
+/** The number of the first item of a new list. It leaves room to grow in both directions. */
 const MIDDLE = 2 ** 52
 
 const idAt = (list: Collection, index: number): string => numberText(list.detail + index)
 
-/** Returns the item at an index from 0 on; null: there is none. */
+/** Returns the item at a zero-based index, or null if there is none. */
 export const itemAt = (list: Collection, index: number): Uint8Array | null =>
   index < 0 || index >= list.size ? null : list.part(MEMBERS.list, idAt(list, index))
 
-/** Replaces the item at an index, or the place next to an end. */
+/** Writes the item at an index, which is either an existing one or was just added at an end. */
 export const setItem = (list: Collection, index: number, value: Uint8Array): void =>
   list.putPart(MEMBERS.list, idAt(list, index), value)
 
@@ -27,7 +27,7 @@ export function push(list: Collection, end: End, value: Uint8Array): void {
   setItem(list, end === 'left' ? 0 : list.size - 1, value)
 }
 
-/** Takes the item at an end. @returns null: the list is empty. */
+/** Removes the item at one end. @returns the item, or null if the list is empty. */
 export function take(list: Collection, end: End): Uint8Array | null {
   const item = itemAt(list, end === 'left' ? 0 : list.size - 1)
   if (item !== null) dropItems(list, end, 1)
@@ -42,7 +42,7 @@ export function dropItems(list: Collection, end: End, count: number): void {
   if (end === 'left') list.detail += count
 }
 
-/** Yields the items from one index to another, which is not included. */
+/** Yields the items from index `from` up to, but excluding, index `to`. */
 export function* itemsFrom(list: Collection, from: number, to: number): Generator<Uint8Array, void> {
   if (from >= to) return
   let at = from
@@ -57,8 +57,8 @@ export const itemsBetween = (list: Collection, from: number, to: number): readon
 ]
 
 /**
- * Replaces the items from one index to another, which is not included. It writes the items of the shorter
- * side again, because the numbers have to stay consecutive.
+ * Replaces the items from index `from` up to, but excluding, index `to`. It also rewrites the items on the
+ * shorter side of the range, because the numbers have to stay consecutive.
  */
 export function replaceItems(
   list: Collection,

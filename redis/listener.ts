@@ -1,6 +1,6 @@
 /**
- * The Redis listener of a data server. It speaks RESP2 and RESP3, and shows the cluster as a Redis Cluster.
- * Its requests to the store take the same way as those of native clients.
+ * The Redis listener of a data server. It speaks RESP2 and RESP3, and presents the cluster as a Redis
+ * Cluster. Its requests to the store take the same path as those of native clients.
  */
 
 import { ownerOf, type Principal } from '../protocol/access.ts'
@@ -36,18 +36,20 @@ export interface ListenerOptions {
   readonly host: string
   /** The host that also runs the programs of this server’s replicas. */
   readonly programs: ProgramHost
-  /** Whether to answer for keys of other servers, by asking them. Default: clients are told where to go. */
+  /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
   readonly access?: Access
-  /** Default: 10,000. One user may take half of what others leave free. */
+  /** Default: 10,000. One user may take half of the connections that other users leave free. */
   readonly connectionsMax?: number
-  /** Default: 1000 connections that have not logged in, and 10 s for each. */
+  /**
+   * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
+   */
   readonly unauthenticated?: UnauthenticatedLimits
   /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
   readonly unreadBytesMax?: number
   /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
   readonly heldRepliesBytesMax?: number
-  /** Memory for what clients with client-side caching have read. Default: 256 MiB. */
+  /** The memory limit for tracking the keys that caching clients have read. Default: 256 MiB. */
   readonly trackedBytesMax?: number
   /** Version of Catenary. */
   readonly version: string
@@ -56,11 +58,14 @@ export interface ListenerOptions {
   readonly onBug: (error: unknown) => void
 }
 
-/** The listener without its sockets, which node-listener.ts or the simulator gives to `accept`. */
+/**
+ * The Redis listener, independent of real sockets. node-listener.ts or the simulator passes sockets to
+ * `accept`.
+ */
 export class Listener implements ConnectionListener {
   readonly ports: RedisPorts
   readonly host: ProgramHost
-  /** The port that clients use. Whoever listens sets it. */
+  /** The port that clients use. The code that opens the socket sets it. */
   port = 0
   readonly store: RedisStore
   readonly topology: Topology
@@ -74,7 +79,7 @@ export class Listener implements ConnectionListener {
   inputBytes = 0
   readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
-  /** There are no users, so every request is allowed without a check. */
+  /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, Cursors>()
   readonly channels: Channels
@@ -85,12 +90,12 @@ export class Listener implements ConnectionListener {
   readonly unauthenticated: UnauthenticatedClients
   readonly heldReplies: HeldReplies
   readonly #connectionSlots: UserShares
-  /** The user whose share each connection counts for, once it has logged in. */
+  /** For each logged-in connection, the user whose quota it counts against. */
   readonly #owners = new Map<Connection, string>()
   readonly #options: ListenerOptions
   readonly #connections = new Map<number, Connection>()
   #nextId = 1
-  /** Whether this server has known, at any time, which server serves each slot. */
+  /** True once this server has known the server of every slot. It never becomes false again. */
   #knowsCluster = false
 
   constructor(options: ListenerOptions) {
@@ -150,10 +155,10 @@ export class Listener implements ConnectionListener {
   }
 
   /**
-   * Serves a new connection; `follows`: it has come to the second port.
+   * Serves a new connection. `follows` is true if it arrived at the second (replica) port.
    *
-   * Refuses clients while a server that has just started knows no chains yet. Clients would take that for the
-   * whole cluster, and some never ask again. This way they ask another server.
+   * A server that has just started and knows no chains yet refuses clients, so that they ask another server.
+   * Otherwise they would cache an empty cluster map, and some clients never refresh it.
    */
   accept(socket: ClientSocket, follows: boolean): void {
     this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
@@ -162,7 +167,10 @@ export class Listener implements ConnectionListener {
     this.#connections.set(connection.id, connection)
   }
 
-  /** Counts a connection for this user, or for nobody. @returns false if the user has too many. */
+  /**
+   * Counts a connection against a user's quota, or releases it if `principal` is null. @returns false if the
+   * user has too many connections.
+   */
   takeConnectionSlot(connection: Connection, principal: Principal | null): boolean {
     const before = this.#owners.get(connection)
     const owner = principal === null ? undefined : ownerOf(principal)
@@ -194,7 +202,10 @@ export class Listener implements ConnectionListener {
     if (refusal !== null) throw new ReplyError(refusal.text)
   }
 
-  /** Closes the connections of a user who is gone, or who lost the right to a channel of that connection. */
+  /**
+   * Closes the connections of a removed user, and connections with a subscription that is no longer
+   * permitted.
+   */
   #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
     for (const connection of [...this.#connections.values()]) {
       if (connection.principal !== principal) continue
@@ -212,7 +223,7 @@ export class Listener implements ConnectionListener {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isHead || this.proxies) return route
-    // A server that leads another chain is a master to its clients, who therefore never say READONLY to it.
+    // Clients see the head of any chain as a master, so they never send READONLY to it.
     const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
     if (mayRead) return route
     this.statistics.redirections++

@@ -46,7 +46,7 @@ export class LocalStore implements RedisStore {
     inStore(() => this.#server.local.read(chain, command, done))
   }
 
-  /** @returns whether the write has its position in the log. */
+  /** @returns whether the write was appended to the log at once. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): boolean {
     return inStore(() => this.#server.local.write(chain, command, done))
   }

@@ -1,10 +1,10 @@
 /**
- * Reads of one collection that take more than one piece of work (ARCHITECTURE §8).
+ * Reads of one collection that take longer than one time slice (a *piece*, ARCHITECTURE §8).
  *
- * When its time is up, such a read pauses. The replica keeps it and answers with no reply, and the listener
- * sends the same request again. Each of these is an ordinary linearizable read of the key. It goes on with
- * the earlier work only if the key still has the same version, and every change of a member gives the key a
- * new one. So the reply is the one that the last request would have made alone.
+ * When its time is up, such a read pauses. The replica keeps the partial work and returns no reply, and the
+ * listener sends the same request again. Each of these requests is an ordinary linearizable read of the key.
+ * It continues the earlier work only if the key still has the same version, and every change of a member
+ * gives the key a new version. So the reply is the same as if the last request had done all the work.
  */
 import type { Seq } from '../protocol/ids.ts'
 import { CHANGED, encodeReplies } from '../protocol/programs.ts'
@@ -14,9 +14,11 @@ import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Space } from './space.ts'
 
-/** Ends a program whose read has to be sent again. */
+/** Thrown to end a program whose read has to be sent again. */
 export class ReadUnfinished extends ProgramStopped {
-  /** No replies if the read has paused; `CHANGED` if its work was discarded. */
+  /**
+   * The answer to the listener: no replies if the read has paused, or `CHANGED` if its work was discarded.
+   */
   readonly answer: Uint8Array
 
   constructor(answer: Uint8Array) {
@@ -34,12 +36,15 @@ interface LongRead {
   readonly usedAtMs: number
 }
 
-/** Memory for all reads. Beyond it the least recently used ones are forgotten, and begin again. */
+/**
+ * The memory limit for all paused reads. Above it, the least recently used reads are dropped and must
+ * restart.
+ */
 const KEPT_BYTES_MAX = 128 * 1024 * 1024
-/** Memory for one read besides its reply; an estimate. It holds a page of members. */
+/** The estimated memory of one read, in addition to its reply. A read holds one page of members. */
 const READ_BYTES = 1024 * 1024
 const IDLE_MS_MAX = 30_000
-/** No key and member together are as long as this. */
+/** An upper bound for the length of a key and a member name together. */
 const REQUEST_BYTES_MAX = 8192
 
 export class LongReads {
@@ -48,7 +53,7 @@ export class LongReads {
   #bytes = 0
 
   /**
-   * Begins a read or goes on with it. Every call must get the same writer, with nothing in it.
+   * Starts or resumes a read. Every call must get the same writer, which must be empty.
    *
    * @throws {ReadUnfinished} the request has to be sent again.
    */
@@ -73,7 +78,7 @@ export class LongReads {
     if (!isDone) throw new ReadUnfinished(encodeReplies(new Uint8Array(0), []))
   }
 
-  /** Removes the read of a request and returns it, so that one that fails is not kept. */
+  /** Removes a request's read from the cache and returns it, so that a read that then fails is not kept. */
   #take(space: Space, args: Args, reply: ReplyWriter): LongRead | null {
     this.#forgetOldest(space.host.ports.timers.nowMs())
     if (args.byteLength > REQUEST_BYTES_MAX) return null

@@ -7,17 +7,17 @@ import { ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
 import { LIMITS } from './settings.ts'
 
-/** Memory for a queued command besides its arguments; an estimate. */
+/** The estimated memory overhead of a queued command, in addition to its arguments. */
 const CALL_BYTES = 256
 
-/** Commands that are carried out at once even after MULTI. */
+/** Commands that are executed at once even after MULTI. */
 const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 export class MultiState<Known extends Command> {
   isOpen = false
-  /** The time that all SCRIPT LOAD of the present EXEC share; null outside of EXEC. */
+  /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
   loadTime: TimeBudget | null = null
-  /** Whether a command could not be queued. EXEC will then refuse. */
+  /** True if a command could not be queued. EXEC then fails. */
   isSpoilt = false
   calls: Request<Known>[] = []
   bytes = 0
@@ -30,7 +30,8 @@ export class MultiState<Known extends Command> {
   }
 
   /**
-   * Takes note of a request that is refused. It spoils an open transaction; a refused EXEC ends it.
+   * Records a refused request. It makes an open transaction fail at EXEC. A refused EXEC ends the
+   * transaction.
    *
    * @returns the error for the client.
    */

@@ -8,11 +8,11 @@ import { Listener, type ListenerOptions } from './listener.ts'
 import { LIMITS } from './settings.ts'
 
 export interface RedisListenerOptions extends ListenerOptions {
-  /** 0 takes a free port. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
-   * A second port, which shows the chains that this server follows while it leads others. 0 takes a free
-   * port. Default: null, no such port.
+   * A second port, at which a server that is the head of some chains appears as a replica of its other
+   * chains. 0 picks a free port. Default: null, which opens no such port.
    */
   readonly replicaPort?: number | null
   /** Default: null, no TLS. */
@@ -43,7 +43,7 @@ export class NodeListener extends Listener {
       admits: (socket) => this.#admits(socket),
       farewell: '-ERR max number of clients reached\r\n',
       onSocket: (socket) => {
-        socket.allowHalfOpen = true // a client that sends no more may still wait for replies
+        socket.allowHalfOpen = true // a client that has finished sending may still wait for replies
         socket.setNoDelay(true)
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         socket.on('error', () => socket.destroy())
@@ -61,7 +61,7 @@ export class NodeListener extends Listener {
       await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
   }
 
-  /** 0 if there is no such port. */
+  /** The second port, or 0 if there is none. */
   get replicaPort(): number {
     return portOf(this.#replicaServer)
   }

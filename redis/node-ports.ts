@@ -4,7 +4,7 @@ import { nodeScriptTimer } from './lua/node-script-timer.ts'
 import { threadTimeMs } from './lua/thread-time.ts'
 import type { ProcessFacts, RedisPorts } from './ports.ts'
 
-/** The world of this very process. */
+/** The real implementation of the ports, for Node.js. */
 export const nodeRedisPorts: RedisPorts = {
   ...nodeLoop,
   rng: { next: () => Math.random() },

@@ -8,7 +8,7 @@ const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const INT64_MIN = -(2n ** 63n)
 const INT64_MAX = 2n ** 63n - 1n
 
-/** Reads a 64-bit integer as Redis would print it. Null: the text is no such integer. */
+/** Parses a 64-bit integer in the exact form that Redis prints. Returns null for any other text. */
 export function toInt64(text: string): bigint | null {
   if (!INTEGER.test(text)) return null
   const number = BigInt(text)
@@ -17,7 +17,7 @@ export function toInt64(text: string): bigint | null {
 
 export const isInt64 = (number: bigint) => number >= INT64_MIN && number <= INT64_MAX
 
-/** Reads an argument that is a 64-bit integer. @throws {ReplyError} it is none. */
+/** Parses an argument as a 64-bit integer. @throws {ReplyError} the argument is not such an integer. */
 export function int64(args: Args, index: number): bigint {
   const number = toInt64(args.text(index))
   if (number === null) throw new ReplyError(NOT_INTEGER)
@@ -25,7 +25,7 @@ export function int64(args: Args, index: number): bigint {
 }
 
 /**
- * Turns a time of expiry into one that the store knows: later times become the last one of the store.
+ * Clamps an expiry time to the latest time that the store supports.
  *
  * @throws {ReplyError} the time has more than 64 bits.
  */
@@ -36,16 +36,19 @@ export function expiryTime(atWallMs: bigint, command: string): number {
 
 const SHORT_INTEGER = /^(0|-?[1-9]\d{0,14})$/
 
-/** A 64-bit integer as a number. Beyond 2^53 it is not exact, which is good enough for comparisons. */
+/**
+ * Parses a 64-bit integer as a JavaScript number. Above 2^53 it is inexact, which is good enough for
+ * comparisons.
+ */
 export function integer(args: Args, index: number): number {
   const text = args.text(index)
   return SHORT_INTEGER.test(text) ? Number(text) : Number(int64(args, index))
 }
 
-/** Each digit has only one place in this pattern. Otherwise a long text would take quadratic time. */
+/** Each digit can match this pattern in only one way. Otherwise a long text would take quadratic time. */
 const FLOAT = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?|0[xX][0-9a-fA-F]+)$/i
 
-/** NaN if the text is no number. */
+/** Returns NaN if the text is not a number. */
 export function toFloat(text: string): number {
   if (!FLOAT.test(text)) return Number.NaN
   const infinite = /^([+-]?)inf/i.exec(text)
@@ -53,14 +56,19 @@ export function toFloat(text: string): number {
   return Number(text)
 }
 
-/** Reads a score or a weight. NaN: the text is no number, or one too great or too small for 64 bits. */
+/**
+ * Parses a score or a weight. Returns NaN if the text is not a number, or is out of the range of a double.
+ */
 export function toScore(text: string): number {
   const number = toFloat(text)
   if (number === 0) return /^[^e]*[1-9]/i.test(text) ? Number.NaN : number
   return Number.isFinite(number) || /inf/i.test(text) ? number : Number.NaN
 }
 
-/** Adds to a stored integer; null counts as 0. @throws {ReplyError} it is none, or the sum overflows. */
+/**
+ * Adds to a stored integer. Null counts as 0. @throws {ReplyError} the value is not an integer, or the sum
+ * overflows.
+ */
 export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NOT_INTEGER): bigint {
   const number = stored === null ? 0n : toInt64(textOf(stored))
   if (number === null) throw new ReplyError(refusal)
@@ -68,7 +76,10 @@ export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NO
   return number + by
 }
 
-/** Adds to a stored number; null counts as 0. @throws {ReplyError} one is no number, or the sum is none. */
+/**
+ * Adds to a stored number. Null counts as 0. @throws {ReplyError} an operand or the sum is not a valid
+ * number.
+ */
 export function addToDecimal(stored: Uint8Array | null, by: string, refusal = NOT_FLOAT): string {
   const value = stored === null ? '0' : textOf(stored)
   if (Number.isNaN(toFloat(value)) || Number.isNaN(toFloat(by))) throw new ReplyError(refusal)
@@ -78,8 +89,8 @@ export function addToDecimal(stored: Uint8Array | null, by: string, refusal = NO
 }
 
 /**
- * Adds decimal numbers exactly, so that 0.1 + 0.2 is 0.3, as in Redis, which calculates with 80 bits. Numbers
- * with very many digits are added as doubles. Null: the sum is infinite or no number.
+ * Adds decimal numbers exactly, so that 0.1 + 0.2 is 0.3. Redis gets that result with 80-bit floats. Numbers
+ * with very many digits are added as doubles. Returns null if the sum is infinite or NaN.
  */
 export function addDecimals(a: string, b: string): string | null {
   const [left, right] = [exact(a), exact(b)]
@@ -93,7 +104,7 @@ export function addDecimals(a: string, b: string): string | null {
   return trimmed(sum, digits)
 }
 
-/** Redis prints at most this many digits behind the point. */
+/** Redis prints at most this many digits after the decimal point. */
 const DECIMALS_MAX = 17
 
 function exact(text: string): { units: bigint; decimals: number } | null {
@@ -120,7 +131,7 @@ function plain(number: number): string {
   return number.toFixed(17).replace(/\.?0*$/, '')
 }
 
-/** The bytes of a text in which each character stands for one. */
+/** Converts a text to bytes, one byte for each character. */
 export function latin1(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i)
@@ -134,7 +145,7 @@ export const textOf = (bytes: Uint8Array): string =>
 export function printNumber(number: number, precision = 17): string {
   if (Number.isInteger(number) && Math.abs(number) < 1e14 && Math.abs(number) < 10 ** precision)
     return Object.is(number, -0) ? '-0' : String(number)
-  // A processor makes NaN with the sign bit, and C prints that.
+  // A NaN that the CPU produces has its sign bit set, so C prints `-nan`.
   if (Number.isNaN(number)) return '-nan'
   if (!Number.isFinite(number)) return number < 0 ? '-inf' : 'inf'
   const { digits, exponent } = rounded(Math.abs(number), precision)
@@ -150,10 +161,10 @@ export function printNumber(number: number, precision = 17): string {
   return `${sign}${whole}${rest === '' ? '' : `.${rest}`}`
 }
 
-/** More digits than this are needed only for numbers that are no tie. */
+/** Enough digits to detect a tie in rounding. A number that needs more digits cannot be a tie. */
 const EXACT_DIGITS = 60
 
-/** Rounds to so many digits. C rounds a tie to the even digit, and JavaScript rounds it up. */
+/** Rounds to `precision` digits as C does. C rounds a tie to the even digit, but JavaScript rounds it up. */
 function rounded(number: number, precision: number): { digits: string; exponent: number } {
   const [up = '', power = '0'] = number.toExponential(precision - 1).split('e')
   const exact = number.toExponential(EXACT_DIGITS).replace('.', '')
@@ -164,7 +175,7 @@ function rounded(number: number, precision: number): { digits: string; exponent:
   return { digits: up.replace('.', ''), exponent: Number(power) }
 }
 
-/** Mixes the bits of a number, so that similar ones lead to different ones. @returns 0 to 2^32 - 1. */
+/** Mixes the bits of a number, so that similar inputs give very different results. @returns 0 to 2^32 - 1. */
 export function mixed(number: number): number {
   let bits = number
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)

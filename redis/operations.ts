@@ -1,7 +1,7 @@
 /**
- * Turns requests into one command of the store, and its result into replies. Requests become a program, which
- * a replica runs. Only the most frequent ones have a shortcut: GET becomes the store's `get`, and SET its
- * `put`. The pipeline above cannot tell a shortcut from a program.
+ * Converts requests to one command of the store, and its result to replies. In general, requests become a
+ * program that a replica runs. The most frequent ones have a fast path: GET becomes the store's `get`, and
+ * SET becomes its `put`. The pipeline handles both cases in the same way.
  */
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { asMillis, type Key, NO_SEQ, type Seq } from '../protocol/ids.ts'
@@ -21,14 +21,14 @@ export interface KeyedRequest extends Request {
   readonly keys: readonly Key[]
 }
 
-/** Requests that are carried out in one piece. */
+/** Requests that are executed atomically. */
 export interface Work {
   readonly requests: readonly KeyedRequest[]
   /** The keys of all requests, and those that are watched. */
   readonly keys: readonly Key[]
-  /** Null: this is no transaction. */
+  /** The watched keys, or null if this is not a transaction. */
   readonly watched: Watched | null
-  /** Whether the client may keep what the requests read. */
+  /** True if the client may cache what the requests read. */
   readonly isTracked: boolean
 }
 
@@ -43,7 +43,10 @@ export type Outcome =
 const NONE = [] as const
 const NO_ARGUMENTS = new Args()
 
-/** Keeps a read until it is sent. The key of a GET says all, so its arguments are not copied. */
+/**
+ * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
+ * copied.
+ */
 export const keptRead = (command: Command, args: Args, keys: readonly Key[]): KeyedRequest => ({
   command,
   args: command.name === 'get' ? NO_ARGUMENTS : args.keep(),
@@ -62,7 +65,10 @@ const withArguments = (request: KeyedRequest): Request =>
     ? { command: request.command, args: Args.of(['get', ...request.keys]) }
     : request
 
-/** The result holds no part of the reader's buffer. @throws {ReplyError} SET has wrong options. */
+/**
+ * Converts work to a write command. The result does not refer to the request reader's buffer. @throws
+ * {ReplyError} SET has invalid options.
+ */
 export function writeOf(work: Work, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)
   const { command, args, keys } = work.requests[0] as KeyedRequest
@@ -82,8 +88,8 @@ function programOf({ keys, watched, isTracked }: Work, requests: readonly Reques
 /**
  * Runs requests that declare no key, such as a script that only calculates.
  *
- * @returns the first key that a script wants to use, if there is one. Then the run was stopped, and has to be
- * repeated at the chain of that key.
+ * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
+ * must be repeated at the chain of that key.
  */
 export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
   const { listener } = session

@@ -1,5 +1,6 @@
 /**
- * Permissions at this listener: roles over prefixes of keys, with the error messages of Redis's access lists.
+ * Permissions at this listener. Users have roles on key prefixes, and refusals use the error messages of
+ * Redis's ACLs.
  */
 import { isAdmin, mayOver, type Principal, type Role } from '../protocol/access.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
@@ -18,9 +19,9 @@ interface Refusal {
 }
 
 const EVERYTHING = asKey('')
-/** The beginning of the channels for the events of one key, by the number of its database. */
+/** The prefix of the per-key event channels, for each database number. */
 const KEYSPACES = Array.from({ length: DATABASES }, (_, database) => `__keyspace@${database}__:`)
-/** The channel where client-side caching in RESP2 tells of changed keys. */
+/** The channel that carries the invalidations of client-side caching in RESP2. */
 export const INVALIDATIONS = '__redis__:invalidate'
 /** The prefix of all channels of keyspace events. */
 const EVENTS = '__key'
@@ -50,10 +51,12 @@ const FOR_ADMINS = new Set([
   'module|unload',
   'script|flush',
 ])
-/** Commands that need the right to read every key. KEYS and SCAN are not among them: they leave keys out. */
+/**
+ * Commands that need the right to read every key. KEYS and SCAN do not, because they omit unreadable keys.
+ */
 const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
 
-/** Checks whether a user may run a command. @returns null if so. */
+/** Checks whether a user may run a command. @returns the refusal, or null if the command is allowed. */
 export function refusalOf(principal: Principal, command: Command, args: Args): Refusal | null {
   if (isAdmin(principal)) return null
   const name = fullName(command, args)
@@ -65,7 +68,7 @@ export function refusalOf(principal: Principal, command: Command, args: Args): R
   const role: Role = command.flags.includes('write') ? 'write' : 'read'
   const key = keys.find((each) => !mayOver(principal, role, each))
   if (key === undefined) return null
-  // If the user has that role nowhere, the command is refused rather than the key.
+  // If the user has this role on no key at all, the error names the command instead of the key.
   return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
 }
 
@@ -88,7 +91,10 @@ const KIND_OF: Readonly<Record<string, Kind>> = {
   ssubscribe: 'shardChannels',
 }
 
-/** A channel counts as a key of its name. False keyspace events need the right to write every key. */
+/**
+ * A channel needs the same permission as a key with its name. Publishing to the channels of keyspace events
+ * or invalidations could forge events, so it needs the right to write every key.
+ */
 export const mayPublish = (principal: Principal, channel: string): boolean =>
   mayOver(
     principal,
@@ -97,13 +103,15 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
   )
 
 export function mayHear(principal: Principal, kind: Kind, channel: string): boolean {
-  // Each client only hears there of keys that it may read.
+  // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
   if (kind === 'channels' && channel === INVALIDATIONS) return true
   const begins = kind === 'patterns' ? prefixOf(channel) : channel
   return mayOver(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
 }
 
-/** The prefix of the keys whose events such channels carry; null if they carry none. */
+/**
+ * Returns the prefix of the keys whose events these channels carry, or null if they carry no keyspace events.
+ */
 function areaOfEvents(begins: string, isPattern: boolean): Key | null {
   for (const [database, keyspace] of KEYSPACES.entries())
     if (begins.startsWith(keyspace)) return asKey(areaOf(database) + begins.slice(keyspace.length))
@@ -119,7 +127,7 @@ export function mayStaySubscribed(principal: Principal, { subscriptions }: Clien
   return true
 }
 
-/** The prefixes within a prefix that a user may read, in order. */
+/** Returns the prefixes under `prefix` that the user may read, in sorted order. */
 export function readableWithin(principal: Principal | null, prefix: Key): readonly Key[] {
   if (principal === null) return []
   if (mayOver(principal, 'read', prefix)) return [prefix]

@@ -3,10 +3,13 @@ import type { RedisPorts } from './ports.ts'
 
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
-/** A piece that has used more would be too long at the next reading. */
+/** Work that has used more CPU time than this would exceed `PIECE_MS_MAX` before the next reading. */
 export const USED_MS_MAX = PIECE_MS_MAX - MS_BETWEEN_READINGS
 
-/** Measures one piece of work that cannot be counted. It measures CPU time, so a busy machine ends none. */
+/**
+ * Measures one uninterrupted piece of work whose cost cannot be counted. It measures CPU time, so a busy
+ * machine does not abort the work.
+ */
 export class PieceClock {
   readonly #ports: Pick<RedisPorts, 'timers' | 'cpuMs'>
   #readsAtMs: number
@@ -18,7 +21,10 @@ export class PieceClock {
     this.#readsAtMs = ports.timers.nowMs() + MS_BETWEEN_READINGS
   }
 
-  /** The time that the piece had used at the latest reading. The first one counts as one interval. */
+  /**
+   * Returns the CPU time used up to the latest reading. The time before the first reading counts as one full
+   * interval.
+   */
   usedMs(): number {
     const nowMs = this.#ports.timers.nowMs()
     if (nowMs < this.#readsAtMs) return this.#usedMs

@@ -1,9 +1,9 @@
 /**
- * The one way from a connection to the keys. Each command on keys, alone or in a transaction, becomes part of
- * a batch. `#send` gives every batch to the store, and `#show` writes every reply.
+ * The only path from a connection to the keys. Each command on keys, alone or in a transaction, becomes part
+ * of a batch. `#send` passes every batch to the store, and `#show` writes every reply.
  *
- * The requests take effect in their order, but share the chain's round trips: consecutive reads are one batch
- * and so see one snapshot, and consecutive writes are on their way together, with small reads between them.
+ * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
+ * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
  */
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { ERRORS } from '../protocol/errors.ts'
@@ -36,27 +36,27 @@ interface GrowingWork extends Work {
   readonly keys: Key[]
 }
 
-/** Work on its way through the pipeline. */
+/** A group of requests that passes through the pipeline together. */
 interface Batch extends GrowingWork {
-  /** Null: the requests name no key, so this server runs them by itself. */
+  /** Null if the requests name no key. This server then runs them locally. */
   readonly chain: ChainId | null
-  /** Whether the batch takes its place among the writes at the head. Otherwise any replica answers it. */
+  /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
   readonly isAtHead: boolean
   readonly transaction: Transaction | null
   isSent: boolean
   outcome: Outcome | null
-  /** Counts the memory of a read's result until it is shown. */
+  /** Counts the memory of a read's result until its reply is written. */
   held: Holding | null
-  /** Errors that answer the requests right behind this batch. */
+  /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
   /** The number of times that a long read has come back unfinished. */
   tries: number
 }
 
 const REFUSALS_IN_ROW_MAX = 16
-/** A long read is refused after so many tries. Those of a proxy may be spread over all replicas. */
+/** A long read fails after this many tries. The tries of a proxy may be spread over all replicas. */
 const TRIES_MAX = 48
-/** A change of the collection, after which the read begins again, counts as so many tries. */
+/** A change of the collection restarts the read, and counts as this many tries. */
 const TRIES_PER_CHANGE = 12
 
 export class Pipeline {
@@ -65,15 +65,18 @@ export class Pipeline {
   readonly #answered: () => void
   readonly #lane: WriteLane
   readonly #refused: RefusedWrites
-  /** Complete batches in order: either writes, which have all been sent, or reads, which go one at a time. */
+  /**
+   * The closed batches, in order. They are either writes, which have all been sent, or reads, which are sent
+   * one at a time.
+   */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
   #growing: Batch | null = null
   #readKeysMax: number = LIMITS.readKeysFirst
-  /** The number of reads that have followed the newest write to the head. */
+  /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
 
-  /** The store calls `answered` from inside, so that function must not call the store. */
+  /** `answered` is called from inside the store, so it must not call the store. */
   constructor(session: RedisSession, input: InputPositions, answered: () => void) {
     this.#session = session
     this.#listener = session.listener
@@ -99,10 +102,10 @@ export class Pipeline {
   }
 
   /**
-   * Takes a command on keys.
+   * Adds a command on keys to the pipeline.
    *
-   * @returns false if it has to wait for the requests before it.
-   * @throws {ReplyError} another server has to answer it, or none can.
+   * @returns false if it has to wait for earlier requests.
+   * @throws {ReplyError} another server has to answer it, or no server can.
    */
   add(command: Command, args: Args): boolean {
     const keys = keysOf(command, args)
@@ -114,7 +117,8 @@ export class Pipeline {
       if (!this.#mayGoToHead(chain)) return false
       this.#readsInRow = 0
     } else if (last?.isAtHead) {
-      // This client writes here, so it takes this server for the master: its map is old.
+      // The client has just written here, so it believes that this server is the master. Redirect it, because
+      // its map is outdated.
       if (!isHead && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
@@ -123,7 +127,7 @@ export class Pipeline {
     return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
   }
 
-  /** Takes a transaction. The pipeline must be empty. @throws {ReplyError} as `add` does. */
+  /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
   addTransaction(transaction: Transaction): void {
     const { watched, isTracked } = transaction
     const requests = transaction.requests.map(({ command, args }) => ({
@@ -145,8 +149,9 @@ export class Pipeline {
   }
 
   /**
-   * Puts an error behind the replies of the writes, so that the next requests need not wait for them. After a
-   * move of slots, each `MOVED` in a pipeline would otherwise cost the time of one commit.
+   * Queues an error reply after the replies of the pending writes, so that later requests need not wait for
+   * these writes. Otherwise, after slots have moved, each `MOVED` in a pipeline would cost the time of one
+   * commit.
    *
    * @returns false if the request has to wait.
    */
@@ -160,9 +165,9 @@ export class Pipeline {
   }
 
   /**
-   * Sends the next batch of reads, and writes the replies that are known, until the buffer should be sent.
+   * Sends the next batch of reads, and writes the available replies until the buffer needs flushing.
    *
-   * @returns false if no further request may be taken until the store has answered.
+   * @returns false if no further request may be added until the store has answered.
    */
   advance(reply: ReplyWriter): boolean {
     const batches = this.#batches
@@ -199,9 +204,7 @@ export class Pipeline {
     return true
   }
 
-  /**
-   * @throws {ReplyError} the keys are elsewhere, or the request must stay behind a write that was refused.
-   */
+  /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
   #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
     this.#refused.check(keys)
     try {
@@ -216,10 +219,10 @@ export class Pipeline {
     return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
-  /** Finds the chain of some work and sends it, while the pipeline is empty. Without keys, it runs here. */
+  /** Routes work to its chain and sends it. The pipeline must be empty. Work without keys runs locally. */
   #startAlone(work: GrowingWork, transaction: Transaction | null): true {
     if (work.keys.length > 0) {
-      // A server that can carry out a write can also answer the reads.
+      // A server that can execute a write can also answer the reads.
       const write = work.requests.find(({ command }) => isWrite(command))?.command
       const { chain } = this.#route(write ?? { flags: [] }, work.keys)
       return this.#start(batchOf(work, chain, write !== undefined, transaction))
@@ -245,7 +248,7 @@ export class Pipeline {
       this.#growing = batchOf(this.#workOf(keptRead(command, args, keys)), chain)
       return true
     }
-    // A call of a script by its hash may stand for megabytes, so it begins a batch of its own.
+    // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
     if (batch.chain !== chain || command.complete !== undefined) return false
     if (batch.keys.length + keys.length > this.#readKeysMax) return false
     if (batch.isTracked !== isTracked(this.#session)) return false
@@ -254,18 +257,20 @@ export class Pipeline {
     return true
   }
 
-  /** Whether a request may be sent to the head now, behind the writes that are on their way. */
+  /** True if a request may be sent to the head now, while earlier writes are still in flight. */
   #mayGoToHead(chain: ChainId): boolean {
     const last = this.#batches.at(-1)
     if (last === undefined) return this.#growing === null
-    // Each connection of a busy user goes on with one write at a time, which leaves room for other users.
+    // A user with too many writes in flight gets only one write at a time per connection. This leaves room
+    // for other users.
     if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
     return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
   }
 
   /**
-   * Whether the head may carry out this read in its place among the writes. If it waited for them, the writes
-   * behind it would wait, too: an application that shares one connection would get one write per round trip.
+   * True if the head may execute this read in order among the writes. If the read waited for the earlier
+   * writes, the later writes would wait too, and an application that shares one connection would get only one
+   * write per round trip.
    */
   #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
     const readsOneValue =
@@ -299,7 +304,10 @@ export class Pipeline {
     })
   }
 
-  /** Is called from inside a replica's step, which a fault of one connection must not break off. */
+  /**
+   * Handles the store's result. It is called inside a replica's step, so an error of one connection must not
+   * escape from it.
+   */
   #onResult(
     batch: Batch,
     command: ReadCommand | WriteCommand,
@@ -312,7 +320,10 @@ export class Pipeline {
     }
   }
 
-  /** Tells others what a batch has done. This does not wait for the client, which may even be gone. */
+  /**
+   * Publishes a finished batch's messages, and records its writes for client-side caching. This does not wait
+   * for the client, which may have disconnected.
+   */
   #end(batch: Batch, outcome: Outcome): void {
     if (outcome.type === 'done') {
       for (const message of outcome.messages) this.#listener.channels.publish(message)
@@ -360,7 +371,10 @@ export class Pipeline {
     else this.#listener.statistics.hits++
   }
 
-  /** Notes what the client has read. A key that the batch has changed, too, may be out of date already. */
+  /**
+   * Records the keys that the client has read. A key that the same batch also changed may already be stale,
+   * so it is invalidated at once.
+   */
   #track({ read, changed, at }: Done): void {
     const session = this.#session
     const own = new Set(session.tracking?.noLoop ? [] : changed)
@@ -393,7 +407,7 @@ function batchOf(
   }
 }
 
-/** Makes a batch of the reads that a replica has left for later. */
+/** Creates a batch of the reads that the replica has not answered yet. */
 function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
   const requests = all.slice(answered)
   return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
@@ -403,8 +417,8 @@ const isUnfinished = ({ transaction }: Batch, outcome: Outcome): boolean =>
   transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
 
 /**
- * Whether reads that have failed together may succeed alone: they cost too much for one piece, one of them
- * has a bad key, or the slot of one of them has moved.
+ * True if reads that failed as one batch may succeed separately. That is the case if they cost too much
+ * together, or if one of them has a bad key or a slot that has moved.
  */
 function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
   if (transaction !== null || requests.length === 1) return false
@@ -412,7 +426,10 @@ function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): bo
   return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
 }
 
-/** A read has no effect, so its client may always repeat it. */
+/**
+ * Converts an indefinite failure of a read-only batch to a retryable one. A read has no effect, so a retry is
+ * always safe.
+ */
 function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
   const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
   if (!isInDoubt || requests.some(({ command }) => isWrite(command))) return result

@@ -1,6 +1,6 @@
 /**
- * The ports through which the Redis listener, the proxy and scripts use their world: a real one
- * (node-ports.ts) or the simulator's.
+ * The interfaces through which the Redis listener, the proxy and scripts use time, randomness and sockets.
+ * node-ports.ts has the real implementation, and the simulator has its own.
  */
 import type { Rng } from '../client/core/events.ts'
 import type { EventLoop } from '../protocol/timers.ts'
@@ -8,7 +8,7 @@ import type { ScriptTimer } from './lua/script-timer.ts'
 
 export interface RedisPorts extends EventLoop {
   readonly rng: Rng
-  /** Returns bytes that nobody can guess. */
+  /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
   /** CPU time that this thread has used. */
   cpuMs(): number
@@ -35,7 +35,10 @@ export interface ClientSocket {
   readonly remotePort?: number | undefined
   readonly localAddress?: string | undefined
   readonly localPort?: number | undefined
-  /** Bytes that the system has not taken yet. While there are any, the socket keeps what `write` got. */
+  /**
+   * The number of bytes that the kernel has not accepted yet. While it is above 0, the socket still uses the
+   * buffers passed to `write`.
+   */
   readonly writableLength: number
   readonly destroyed: boolean
   on(event: 'data', listener: (chunk: Buffer) => void): void
@@ -43,9 +46,9 @@ export interface ClientSocket {
   write(bytes: Uint8Array): void
   pause(): void
   resume(): void
-  /** Asks for the event `timeout` after so long without any traffic. 0: never. */
+  /** Emits `timeout` after `ms` without any traffic. 0 disables the timeout. */
   setTimeout(ms: number): void
-  /** Closes the socket after what has been written. */
+  /** Closes the socket after all written data has been sent. */
   end(): void
   destroy(): void
 }

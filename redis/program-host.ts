@@ -9,7 +9,7 @@ export class ProgramHost {
   readonly scripts = new Scripts()
   readonly #onFault: (error: unknown) => void
 
-  /** @param onFault - is told of each unexpected exception that has only ended a request. */
+  /** @param onFault - is called with each unexpected exception that failed only one request. */
   constructor(ports: RedisPorts, onFault: (error: unknown) => void = rethrow) {
     this.ports = ports
     this.#onFault = onFault

@@ -1,7 +1,7 @@
 /**
- * Commands of Redis as programs of a chain. A program that writes runs at the head, in
- * one piece and on the newest versions; one that only reads runs at any replica, at one commit point.
- * Programs travel as the requests that clients sent.
+ * Runs Redis commands as programs: batches of commands that a replica executes atomically. A program that
+ * writes runs at the head, on the newest versions. A read-only program runs at any replica, at one commit
+ * point. A program is encoded as the requests that the client sent.
  */
 
 import type { ProgramOutcome, ProgramRunner, ProgramState } from '../chain/programs/programs.ts'
@@ -39,13 +39,13 @@ import type { ListenerServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
-/** The parts of a session that decide about the replies. */
+/** The parts of a session that affect the replies. */
 type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
   readonly listener: Pick<ListenerServices, 'host' | 'proxies'>
 }
 
 interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
-  /** The keys of the requests and the watched ones. Default: they are looked for. */
+  /** The keys of the requests, and the watched keys. By default they are extracted from the requests. */
   readonly keys?: readonly Key[]
   readonly watched?: Watched | null
 }
@@ -53,8 +53,9 @@ interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'
 const NOTHING_WATCHED: Watched = new Map()
 
 /**
- * A program made of requests, whose keys must all belong to one chain. It is only encoded if it travels: a
- * replica of this process runs it as it is. The requests must stay as they are until then.
+ * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
+ * process; a local replica runs the object directly. The requests must not change before the program has run
+ * or been encoded.
  */
 export class Program implements Call {
   readonly type = 'call'
@@ -87,10 +88,10 @@ export class Program implements Call {
 const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
   requests.flatMap(({ command, args }) => keysOf(command, args))
 
-/** A shorter script counts as this many bytes, because it takes time to put it in the place of its hash. */
+/** Each expanded EVALSHA counts as at least this many bytes, because the expansion itself takes time. */
 const SCRIPT_BYTES_MIN = 4096
 
-/** @throws {ReplyError} the requests are too long together, now that each hash has become its script. */
+/** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
 function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
   let bytes = 0
   return given.map((request, i) => {
@@ -111,14 +112,14 @@ function completed(request: Request, scripts: Scripts): Request {
   return args === null ? request : { command: commandOf(args), args }
 }
 
-/** @throws {CodecError | ReplyError} these are not the bytes of a request that may be part of a program. */
+/** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
 function readRequest(reader: FieldReader): Request {
   const args = new Args()
   args.area = reader.name()
   if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
   for (let left = reader.listLength(); left > 0; left--) {
     const start = reader.count()
-    // Arguments that share their bytes could be far longer together than their request.
+    // Overlapping arguments could be much longer in total than the encoded request.
     if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
     args.add(start, start + reader.count())
   }
@@ -128,13 +129,16 @@ function readRequest(reader: FieldReader): Request {
   return { command: commandOf(args), args }
 }
 
-/** Makes the function with which the replicas of a server run programs. */
+/** Creates the function with which the replicas of a server run programs. */
 export function programRunnerOf(host: ProgramHost): ProgramRunner {
   const longReads = new LongReads()
   return (call, state) => runProgram(call, state, host, longReads)
 }
 
-/** Runs a program. Unless the store fails, what the program throws is its answer, and it changes nothing. */
+/**
+ * Runs a program. If the program throws, the error becomes its reply and nothing is changed. Only failures of
+ * the store propagate.
+ */
 export function runProgram(
   call: Call,
   state: ProgramState,
@@ -164,8 +168,9 @@ export function runProgram(
 const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
 
 /**
- * Finds how far scripts may reach beyond their KEYS. Any client can send a program that names rights, as a
- * proxy does for its user. So those rights only count together with the rights of the sender.
+ * Determines which keys scripts may use beyond their KEYS. A proxy sends its user's rights with a program,
+ * but any client could do the same. So a key must be permitted both by those rights and by the sender's own
+ * rights.
  */
 function reachOf(
   call: Call,
@@ -178,8 +183,8 @@ function reachOf(
 }
 
 /**
- * Any native client can send a program, and it is decoded before its work is counted. These bounds leave room
- * for the largest transaction that a listener takes, with its watched keys, its scripts and the grants.
+ * Limits for decoding. Any native client can send a program, and it is decoded before its cost is counted.
+ * The limits fit the largest transaction that a listener accepts, with its watched keys, scripts and grants.
  */
 const PROGRAM_LIMITS = {
   itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax,
@@ -187,7 +192,7 @@ const PROGRAM_LIMITS = {
 }
 const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
-/** @throws {CodecError | ReplyError} this is no program, or one that may not run here. */
+/** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
 function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Program, keyof Call> {
   if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(payload)
@@ -200,7 +205,8 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
   if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
   const given = new Set(keys)
-  // The sender's rights were checked for the given keys alone. To watch a key tells something about it, too.
+  // The sender's rights were checked only for the declared keys. Watching a key also reveals information
+  // about it.
   const isForeign = (key: Key) => !given.has(key)
   const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
   if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
@@ -211,9 +217,8 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
 }
 
 /**
- * Refuses scripts in a program that every member of a quorum runs. The members would not agree: a script is
- * ended by the clock, its memory depends on what its interpreter has run before, and it can see
- * addresses.
+ * Refuses scripts in a program that every member of a quorum runs. Scripts are not deterministic: their
+ * timeout depends on the clock, their memory use depends on earlier scripts, and they can see addresses.
  *
  * @throws {ReplyError} one of the requests is a script.
  */
@@ -224,10 +229,13 @@ function refuseScripts(requests: readonly Request[]): void {
     )
 }
 
-/** Separate reads end after this cost, some milliseconds, so that other clients are served in between. */
+/**
+ * A batch of independent reads stops early at this cost (a few milliseconds), so that other clients are
+ * served in between.
+ */
 const EARLY_END_COST = 4000
 
-/** Takes the replies of one program after the other. */
+/** The reply buffer, which all programs reuse. */
 const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
 
 /** @throws {ReplyError} the program as a whole is refused. */
@@ -238,7 +246,7 @@ function runRequests(
   reach: Reach | null,
   longReads?: LongReads,
 ): ProgramOutcome {
-  // A client can send a program as a write although it only reads. Its reply is then part of the entry.
+  // A client can send a read-only program as a write. Its reply then becomes part of the log entry.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
   space.reach = reach

@@ -1,5 +1,6 @@
 /**
- * A store with the keys of all servers. It asks other servers through a native client, which also retries.
+ * A store with the keys of all servers. It reaches other servers through a native client, which also handles
+ * retries.
  */
 
 import type { Destination, Operation } from '../client/core/events.ts'
@@ -38,8 +39,8 @@ interface ProxyStoreOptions {
   /** Address of this server's native listener; null if the transport finds servers by name. */
   readonly address: Address | null
   /**
-   * Opens the client's transport under this name. It logs in as a process of the cluster, because the
-   * listener has checked its own client already.
+   * Opens the native client's transport under the name `self`. It logs in as a process of the cluster,
+   * because the listener has already checked the Redis client's permissions.
    */
   dial(self: string, events: TransportEvents): Transport | Promise<Transport>
 }
@@ -47,13 +48,13 @@ interface ProxyStoreOptions {
 export class ProxyStore implements RedisStore {
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
-  /** The client, which is opened when it is first needed. */
+  /** The native client, which is opened when it is first needed. */
   #engine: Promise<Engine> | null = null
-  /** The writes that were given to that client and have not ended, and their size. */
+  /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
   #nextLane = SLOT_COUNT
-  /** That client, once it knows the cluster, and the last map of this server that it was given. */
+  /** The native client once it knows the cluster, and the last cluster map that this server passed to it. */
   #started: Engine | null = null
   #sharedMap: ClusterMap | null = null
 
@@ -74,7 +75,10 @@ export class ProxyStore implements RedisStore {
     return this.#local.scheduler
   }
 
-  /** A server that is cut off from the coordinators has an old map, but its client hears of newer ones. */
+  /**
+   * Prefers the native client's map. If this server is cut off from the coordinators, its own map is
+   * outdated, but the client still learns newer ones.
+   */
   get chains(): readonly ChainConfig[] {
     const { map } = this.view
     if (this.#started === null) return map.chains
@@ -176,7 +180,9 @@ export class ProxyStore implements RedisStore {
     )
   }
 
-  /** Gives a request to the client. The order of calls is kept, and so that of a connection's requests. */
+  /**
+   * Passes a request to the native client. Calls keep their order, and so do the requests of each connection.
+   */
   #submit<Result>(
     request: (id: Operation['id']) => Operation,
     done: (result: Result | Failure) => void,
@@ -236,7 +242,10 @@ function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | W
   return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
 }
 
-/** After many retries, tells the application to retry later, unless the write may have happened. */
+/**
+ * Converts an error that remains after many retries. The application is told to retry later, unless the write
+ * may have happened.
+ */
 function failureOf(error: StoreError, operation: Operation): Failure {
   const { code, outcome } = error
   // A scan chooses its chains by itself, and has to know when slots have moved.

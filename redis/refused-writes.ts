@@ -1,11 +1,12 @@
 /**
- * Extends the refusal of a write to the requests behind it. Clients repeat a request after MOVED, CLUSTERDOWN
- * or TRYAGAIN, so a later request must not be carried out meanwhile: 1. `SET k 1` is answered TRYAGAIN,
- * because the head is overloaded. 2. The head recovers, and carries out `SET k 2` of the same pipeline. 3.
- * The client repeats `SET k 1`.
+ * After a write is refused, also refuses the later requests of the same pipeline. Clients retry a request
+ * after MOVED, CLUSTERDOWN or TRYAGAIN, so the writes could otherwise be reordered:
+ * 1. `SET k 1` is answered TRYAGAIN, because the head is overloaded.
+ * 2. The head recovers, and executes `SET k 2` of the same pipeline.
+ * 3. The client retries `SET k 1`.
  *
- * This holds for the requests that had arrived when the refusal was written. A later one may be the
- * repetition.
+ * This applies to the requests that had already arrived when the refusal was written. A request that arrives
+ * later may be the retry.
  */
 import type { Key } from '../protocol/ids.ts'
 import { slotOf } from '../protocol/slots.ts'
@@ -24,13 +25,16 @@ interface Refusal {
   readonly untilByte: number
 }
 
-/** TRYAGAIN holds for all keys, because its repetition comes over this connection, which keeps one order. */
+/**
+ * TRYAGAIN blocks all keys, because the retry arrives over this connection, whose requests must stay in
+ * order.
+ */
 const ALL_SLOTS = -1
 
 export class RefusedWrites {
   readonly #input: InputPositions
   readonly #bySlot = new Map<number, Refusal>()
-  /** No refusal holds beyond this position. */
+  /** No refusal applies to requests beyond this position in the input. */
   #untilByte = 0
 
   constructor(input: InputPositions) {
@@ -45,7 +49,7 @@ export class RefusedWrites {
     this.#bySlot.set(isForSlot ? slotOf(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
   }
 
-  /** @throws {ReplyError} the present request would overtake a write that its client is going to repeat. */
+  /** @throws {ReplyError} the current request would overtake a write that its client is going to retry. */
   check(keys: readonly Key[]): void {
     if (this.#bySlot.size === 0) return
     const { takenBytes } = this.#input

@@ -1,4 +1,7 @@
-/** All commands by name. No command imports this list: scripts get `findCommand`, others ask the listener. */
+/**
+ * The table of all commands. No command imports this file: scripts are given `findCommand`, and other
+ * commands ask the listener.
+ */
 
 import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
@@ -57,7 +60,10 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
 
 /** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
 const byHash = new Map<number, SessionCommand>()
-/** Most arguments of a command that is no part of a program, so that nothing counts its work. */
+/**
+ * The maximum number of arguments of a command that does not run in a program, and whose cost is therefore
+ * not counted.
+ */
 const ARGUMENTS_UNCOUNTED_MAX = 16_384
 const LOWER = 0x20
 
@@ -77,10 +83,10 @@ for (const command of COMMANDS.values()) {
 const NAME_SHOWN = 128
 
 /**
- * Finds the command of a request. Its size is checked here, because its keys are looked for before anything
- * counts its work.
+ * Finds the command of a request. It also checks the size of the request, because the keys are extracted
+ * before any cost is counted.
  *
- * @throws {ReplyError} it is unknown, too large, or has the wrong number of arguments.
+ * @throws {ReplyError} the command is unknown, too large, or has the wrong number of arguments.
  */
 export function commandOf(args: Args): SessionCommand {
   const command = findCommand(args)

@@ -1,7 +1,7 @@
 /** An error for the client, in the words of Redis 7 if Redis has this error. Any other exception is a bug. */
 export class ReplyError extends Error {}
 
-/** Ends a whole transaction or script without a trace, not only the command that has thrown it. */
+/** Aborts a whole transaction or script and discards all its changes, instead of failing only one command. */
 export class ProgramStopped extends ReplyError {}
 
 /** The replies exceed the output buffer. */

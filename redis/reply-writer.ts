@@ -4,7 +4,7 @@ import { ReplyError, ReplyTooLong } from './reply-error.ts'
 
 const FIRST_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
-/** An error may quote what the client has sent, and is cut off here. */
+/** The maximum length of an error message, which may quote the client's input. */
 const ERROR_BYTES_MAX = 128 * 1024
 const SHORT_BYTES = 64
 const SHORT_TEXT_BYTES = 24
@@ -19,7 +19,7 @@ export class ReplyWriter {
   #length = 0
   readonly #bytesMax: number
 
-  /** Replies beyond `bytesMax` throw `ReplyTooLong`. Default: no limit. */
+  /** Writing more than `bytesMax` throws `ReplyTooLong`. Default: no limit. */
   constructor(bytes = FIRST_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
     this.#buffer = Buffer.allocUnsafeSlow(bytes)
     this.#bytesMax = bytesMax
@@ -34,7 +34,10 @@ export class ReplyWriter {
     return this.#buffer.subarray(0, this.#length)
   }
 
-  /** The memory that begins with `written`. A reader that knows where a reply ends needs no view of it. */
+  /**
+   * The whole buffer, which begins with `written`. A caller that can find the end of a reply itself uses this
+   * to avoid creating a view.
+   */
   get memory(): Buffer {
     return this.#buffer
   }
@@ -44,12 +47,15 @@ export class ReplyWriter {
     return this.#buffer[at] === UNDERSCORE || (this.#buffer[at] === DOLLAR && this.#buffer[at + 1] === MINUS)
   }
 
-  /** Forgets everything written after this length. */
+  /** Discards everything that was written after the first `length` bytes. */
   rewind(length: number): void {
     this.#length = length
   }
 
-  /** Starts again. @param isInUse - the socket still reads the written bytes: take a new buffer. */
+  /**
+   * Empties the writer. @param isInUse - true if the socket still needs the written bytes. A new buffer is
+   * then allocated.
+   */
   reset(isInUse: boolean): void {
     if (isInUse || this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
     this.#length = 0
@@ -70,7 +76,10 @@ export class ReplyWriter {
     this.#length += bytes.length
   }
 
-  /** Writes a reply that a program has made. @throws {ReplyError} it is an error, which the caller counts. */
+  /**
+   * Writes a reply that a program has already encoded. @throws {ReplyError} the reply is an error, so that
+   * the caller can count it.
+   */
   relay(made: Uint8Array | undefined): void {
     if (made?.[0] === MINUS) throw new ReplyError(textOf(made.subarray(1, -2)))
     if (made !== undefined) this.raw(made)
@@ -81,13 +90,13 @@ export class ReplyWriter {
     const { length } = text
     this.#room(length)
     const [buffer, at] = [this.#buffer, this.#length]
-    // A short loop beats the call into the engine.
+    // For a few bytes, a loop is faster than a native call.
     if (length <= SHORT_TEXT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
     else buffer.write(text, at, 'latin1')
     this.#length += length
   }
 
-  /** Writes the mark of a type, a number, and the end of the line. */
+  /** Writes a RESP header line: the type byte, a number, and CRLF. */
   #head(mark: number, number: number): void {
     this.#room(32)
     const buffer = this.#buffer
@@ -197,7 +206,7 @@ export class ReplyWriter {
     else this.array(count)
   }
 
-  /** Begins a message that is no reply. */
+  /** Begins a push message, which is not a reply to a request. */
   push(count: number): void {
     if (this.protocol === 3) this.#latin(`>${count}\r\n`)
     else this.array(count)

@@ -1,6 +1,7 @@
 /**
- * Divides the bytes of a connection into requests: arrays of bulk strings, or lines as people type them. The
- * cost is linear in the number of bytes, however they arrive. Only the one incomplete request is kept.
+ * Splits the bytes of a connection into requests: arrays of bulk strings, or inline commands. The cost is
+ * linear in the number of bytes, no matter how they are split into packets. Only the current incomplete
+ * request is kept.
  */
 import { RequestError } from './reply-error.ts'
 
@@ -19,9 +20,9 @@ const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
 const [CR, LF, STAR, DOLLAR, MINUS, ZERO, NINE] = [13, 10, 42, 36, 45, 48, 57]
 const NOTHING = Buffer.alloc(0)
-/** Positions of so many arguments stay allocated between requests. */
+/** The arrays of argument positions keep this capacity between requests. */
 const ARGUMENTS_KEPT = 1024
-/** Memory for the position of an argument. */
+/** The memory that the position of one argument takes. */
 const ARGUMENT_OVERHEAD_BYTES = 16
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
@@ -73,7 +74,7 @@ export class Args {
     const start = this.starts[index] ?? 0
     const length = (this.ends[index] ?? 0) - start
     const bytes = new Uint8Array(length)
-    // A short loop beats the call into the engine.
+    // For a few bytes, a loop is faster than a native call.
     if (length <= 48) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
     else bytes.set(this.buffer.subarray(start, start + length))
     return bytes
@@ -127,7 +128,7 @@ export class RequestReader {
   isUnauthenticated = false
   readonly #limits: RequestLimits
   #buffer: Buffer = NOTHING
-  /** Whether this reader has allocated the buffer, so that it may write behind `#end`. */
+  /** True if this reader allocated the buffer, and so may write after `#end`. */
   #own = false
   /** Positions in the buffer: beginning of the request, next byte to read, and end of the bytes. */
   #start = 0
@@ -137,7 +138,7 @@ export class RequestReader {
   #missing = 0
   /** Length of the next argument; -1 if it is not known yet. */
   #bulk = -1
-  /** The request in `args` has been handed out. */
+  /** True once the request in `args` has been returned to the caller. */
   #complete = true
 
   /** The number of bytes that have arrived so far. */
@@ -152,7 +153,7 @@ export class RequestReader {
     return this.#end - this.#start + (this.#complete ? 0 : ARGUMENT_OVERHEAD_BYTES * this.args.count)
   }
 
-  /** The number of bytes up to the end of the last request that was handed out. */
+  /** The number of input bytes up to the end of the last request that `next` returned. */
   get takenBytes(): number {
     return this.receivedBytes - (this.#end - this.#start)
   }
@@ -174,7 +175,8 @@ export class RequestReader {
   }
 
   /**
-   * Moves to a larger buffer. A long request gets twice the room that it needs, so that it is moved seldom.
+   * Moves the data to a larger buffer. A long request gets twice the space that it needs, so that moves are
+   * rare.
    */
   #move(rest: number, more: number): void {
     const room = rest > more ? 2 * (rest + more) : rest + more
@@ -193,8 +195,8 @@ export class RequestReader {
 
   /**
    * Reads the next request into `args`.
-   * @returns false if none is complete.
-   * @throws {RequestError} the bytes are no request. Nothing more can be read from this connection.
+   * @returns false if no complete request is available.
+   * @throws {RequestError} the input violates the protocol. Nothing more can be read from this connection.
    */
   next(): boolean {
     while (this.#at < this.#end || this.#bulk === 0) {
@@ -206,7 +208,7 @@ export class RequestReader {
       }
       if (this.#buffer[this.#at] === STAR) {
         if (!this.#header()) return false
-        if (this.#missing === 0) this.#skip() // `*0` and `*-1` are no requests
+        if (this.#missing === 0) this.#skip() // `*0` and `*-1` are not requests
       } else {
         if (!this.#line()) return false
         if (this.args.count > 0) return this.#finish()
@@ -217,7 +219,7 @@ export class RequestReader {
     return false
   }
 
-  /** Gives all memory back, because a connection without requests should need none. */
+  /** Releases the buffers, so that an idle connection uses no memory. */
   #forget(): void {
     this.args.clear()
     this.args.buffer = NOTHING
@@ -295,7 +297,7 @@ export class RequestReader {
     return at + 1 < this.#end ? at : -1
   }
 
-  /** Reads a length as Redis does: no plus sign, no leading zero. NaN if it is none. */
+  /** Parses a length as Redis does, without a plus sign or leading zeros. Returns NaN if it is invalid. */
   #integer(start: number, end: number): number {
     const buffer = this.#buffer
     const negative = buffer[start] === MINUS
@@ -334,7 +336,10 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b
 const isBlank = (c: string | undefined) =>
   c === ' ' || c === '\n' || c === '\r' || c === '\t' || c === '\v' || c === '\f' || c === '\0'
 
-/** Splits a line into words; `"a b\x00\n"` and `'a b'` are one word each. Null: the quotes are wrong. */
+/**
+ * Splits an inline command into arguments. `"a b\x00
+ * "` and `'a b'` are one argument each. Returns null if the quotes are unbalanced.
+ */
 export function splitLine(line: string): string[] | null {
   const words: string[] = []
   let at = 0
@@ -396,5 +401,5 @@ function singleQuoted(line: string, start: number): Quoted | null {
   return null
 }
 
-/** Recognizes an HTTP request. A web page may send one from a reader's browser. */
+/** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
 export const isBrowsers = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))

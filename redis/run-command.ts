@@ -6,11 +6,12 @@ import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
 
 /**
- * Runs one command and writes its reply, which may be an error. Then the command has changed nothing, and the
- * next ones still run.
+ * Runs one command and writes its reply. If the reply is an error, the command has changed nothing, and the
+ * following commands still run.
  *
- * @param longReads - lets a read pause that is alone in its program. Default: it runs in one piece.
- * @throws {ProgramStopped} the whole program ends without a trace.
+ * @param longReads - allows a read to pause, if it is the only command of its program. By default it runs to
+ * its end.
+ * @throws {ProgramStopped} the whole program is aborted, and its changes are discarded.
  */
 export function runCommand(space: Space, request: Request, reply: ReplyWriter, longReads?: LongReads): void {
   const begun = reply.length
@@ -32,7 +33,7 @@ function runOn(space: Space, { command, args }: Request, reply: ReplyWriter, lon
   space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
-  // The keys of a script count when its commands read them.
+  // A script's keys are not tracked here, but when the script's own commands read them.
   if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
     for (const key of keysOf(command, args)) space.read.add(key)
   if (longReads !== undefined && command.steps !== undefined) longReads.run(command.steps, space, args, reply)

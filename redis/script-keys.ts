@@ -11,12 +11,15 @@ import { KEY_BYTES_MAX } from '../protocol/limits.ts'
 import { slotOf } from '../protocol/slots.ts'
 import { ReplyError } from './reply-error.ts'
 
-/** How far the scripts of a program may reach. */
+/** Determines which keys the scripts of a program may use beyond their KEYS. */
 export interface Reach {
   readonly undeclared: UndeclaredKeys
   /** Each of these needs a grant for the key: the user of a Redis listener, and the sender of the program. */
   readonly users: readonly Principal[]
-  /** Whether a proxy asks. Then keys may be anywhere in the chain, otherwise only in the slots of KEYS. */
+  /**
+   * True if the program comes from a proxy. Scripts may then use any key of the chain, and otherwise only
+   * keys in the slots of KEYS.
+   */
   readonly isOfProxy: boolean
 }
 
@@ -27,7 +30,9 @@ export class ScriptKeys {
   #tracked: Set<Key> | null
   #slots: ReadonlySet<number> | null = null
 
-  /** @param program - its `reach`, and the keys that count as `read` if the client caches (see `Space`). */
+  /**
+   * @param program - provides `reach`, and the set `read` of tracked keys if the client caches (see `Space`).
+   */
   constructor(
     declared: readonly Key[],
     program: { readonly reach: Reach | null; readonly read: Set<Key> | null },
@@ -39,7 +44,8 @@ export class ScriptKeys {
 
   /** Call this before a command sees the key. @throws {ReplyError} the script may not use it. */
   admit(key: Key, role: 'read' | 'write'): void {
-    // As in Redis 7.0, a client that caches hears of all KEYS of a script that has read anything.
+    // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any
+    // key.
     if (role === 'read' && this.#tracked !== null) {
       for (const declared of this.#declared) this.#tracked.add(declared)
       this.#tracked = null

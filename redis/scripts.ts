@@ -3,14 +3,16 @@ import { ReplyError } from './reply-error.ts'
 import { sha1 } from './sha1.ts'
 
 const MIB = 1024 * 1024
-/** Memory for a known script besides its text; an estimate. */
+/** The estimated memory overhead of a known script, in addition to its text. */
 const SCRIPT_BYTES = 256
 const sizeOf = (source: string): number => source.length + SCRIPT_BYTES
 
 interface ScriptLimits {
-  /** Memory for scripts that came with EVAL. Beyond it the oldest are forgotten. */
+  /** The memory limit for scripts from EVAL. Above it, the oldest scripts are evicted. */
   readonly evaluatedBytesMax: number
-  /** Memory for scripts that came with SCRIPT LOAD. One user may take half of what the others leave free. */
+  /**
+   * The memory limit for scripts from SCRIPT LOAD. One user may take half of what the other users leave free.
+   */
   readonly loadedBytesMax: number
 }
 

@@ -28,23 +28,24 @@ import type { WritesOnWay } from './writes-on-way.ts'
 export type Answer = (reply: ReplyWriter) => void
 
 /**
- * Carries out a command that concerns the connection or the server. It writes the reply, or throws a
- * `ReplyError`. If it has to wait, it returns a promise of its answer; but not in a transaction (`mayWait`).
+ * Executes a command that concerns the connection or the server. It writes the reply, or throws a
+ * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
+ * and it must not wait.
  */
 export type Serve = Serving<void> | Serving<Promise<Answer>>
 type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
 
-/** A command as a connection knows it. Without `serve`, it goes to the pipeline. */
+/** The description of a command that a connection needs. A command without `serve` goes to the pipeline. */
 export interface SessionCommand extends Command {
   readonly serve?: Serve
   /** Whether it may be part of a transaction. Default: it may. */
   readonly isQueued?: (listener: ListenerServices) => boolean
 }
 
-/** The requests were carried out. Each of them may have ended with an error of its own. */
+/** The requests were executed. Each of them may have ended with an error of its own. */
 export interface Done extends ProgramEffects {
   readonly type: 'done'
-  /** The number of replies. Of separate reads, only the first ones may have been answered. */
+  /** The number of replies. In a batch of independent reads, only the first ones may have been answered. */
   readonly count: number
   /** The commit that the replies reflect. */
   readonly at: Seq
@@ -52,13 +53,16 @@ export interface Done extends ProgramEffects {
   show(index: number, reply: ReplyWriter): void
 }
 
-/** Commands on keys that run in one piece and have one reply: those before EXEC, or WATCH. */
+/**
+ * Commands on keys that run atomically and have one combined reply: the queued commands of an EXEC, or a
+ * WATCH.
+ */
 export interface Transaction {
   readonly requests: readonly Request[]
   readonly watched: Watched
-  /** Whether the client may keep what these commands read. */
+  /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
-  /** Writes that reply, unless the commands were not carried out. */
+  /** Writes the combined reply. It is called only if the commands were executed. */
   show(done: Done, reply: ReplyWriter): void
 }
 
@@ -98,12 +102,15 @@ export interface ListenerServices {
   readonly statistics: Statistics
   readonly settings: Settings
   readonly version: string
-  /** Whether it answers for keys of other servers by asking them. */
+  /** True if the listener forwards requests for keys of other servers. */
   readonly proxies: boolean
   readonly port: number
   readonly sessions: Iterable<RedisSession>
   readonly sessionCount: number
-  /** Each user has cursors of their own: many scans of one do not end those of another. */
+  /**
+   * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
+   * another.
+   */
   cursorsOf(principal: Principal): Cursors
   readonly commands: ReadonlyMap<string, SessionCommand>
   readonly channels: Channels
@@ -117,9 +124,12 @@ export interface ListenerServices {
   wallMs(): number
   /** Answers with an error, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
-  /** Runs what writes one reply. If it throws a `ReplyError`, that is the whole reply. */
+  /**
+   * Calls `write`, which writes one reply. If it throws a `ReplyError`, the error replaces its partial
+   * output.
+   */
   answer(reply: ReplyWriter, write: () => void): void
-  /** Finds the chain of these keys. @throws {ReplyError} another server has it, or none. */
+  /** Finds the chain of these keys. @throws {ReplyError} another server has to answer, or no server can. */
   routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
 }
 
@@ -135,7 +145,10 @@ export function needsCluster({ proxies }: ListenerServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
 }
 
-/** Allows few commands beside subscriptions in RESP2, where a client cannot tell a reply from a message. */
+/**
+ * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
+ * message.
+ */
 export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {
   if (session.protocol === 3 || !session.isSubscribed) return
   if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return

@@ -11,55 +11,68 @@ export const LIMITS = {
   connectionsMax: 10_000,
   /** One address cannot take all connections. */
   connectionsPerAddressMax: 5_000,
-  /** Connections that have not logged in yet. One more closes the oldest of them. */
+  /**
+   * The maximum number of connections that have not logged in yet. A further one closes the oldest of them.
+   */
   unauthenticatedMax: 1_000,
-  /** Time from connecting to a successful login. */
+  /** The time that a new connection has to log in. */
   loginTimeoutMs: 10_000,
   bulkBytesMax: VALUE_BYTES_MAX,
   requestBytesMax: 64 * 1024 * 1024,
-  /** Incomplete and waiting requests of all connections together. */
+  /** The memory limit for incomplete and waiting requests, for all connections together. */
   inputBytesMax: 256 * 1024 * 1024,
-  /** Unread replies of all connections together. Beyond it the connection with the most is closed. */
+  /**
+   * The limit for replies that clients have not read, for all connections together. Above it, the connection
+   * with the most unread bytes is closed.
+   */
   unreadBytesMax: 256 * 1024 * 1024,
-  /** Values read for replies, and replies that wait for a commit, of all connections together. */
+  /**
+   * The memory limit for values that were read and replies that wait for a commit, for all connections
+   * together.
+   */
   heldRepliesBytesMax: 256 * 1024 * 1024,
   trackedBytesMax: 256 * 1024 * 1024,
-  /** A connection sends its replies once it has so many bytes of them, before it writes further ones. */
+  /** A connection flushes its replies once they reach this size, before it writes more. */
   flushBytes: 64 * 1024,
-  /** A socket is not read further while so many bytes of its requests wait. */
+  /** The listener stops reading from a socket while this many bytes of its requests wait. */
   inputPauseBytes: 64 * 1024,
   /**
-   * This limit applies instead while the client does not read its replies. Some clients send a whole pipeline
-   * before they read the first reply; with a small limit, the client and the listener would wait for each
-   * other.
+   * Replaces `inputPauseBytes` while the client does not read its replies. Some clients send a whole pipeline
+   * before they read the first reply. With a small limit, the client and the listener would deadlock.
    */
   pipelineBytesMax: 64 * 1024 * 1024,
-  /** A client above that limit is disconnected if it reads nothing for so long. */
+  /** A client above `pipelineBytesMax` is disconnected if it reads nothing for this long. */
   deadlockMs: 30_000,
-  /** The requests of a connection wait while it has so many unread bytes of replies. */
+  /** The requests of a connection wait while it has this many unread bytes of replies. */
   outputPauseBytes: 1024 * 1024,
-  /** A subscriber with so many unread bytes of messages is disconnected. */
+  /** A subscriber with this many unread bytes of messages is disconnected. */
   outputBytesMax: 64 * 1024 * 1024,
-  /** Writes of one connection that are on their way through the chain at a time. */
+  /** The maximum number of writes that one connection has in flight. */
   writesMax: 1024,
-  /** Writes of one user that are on their way at a time: a quarter of those that may wait in a chain. */
+  /** The maximum number of writes that one user has in flight. It is a quarter of a chain's limit. */
   writesOfUserMax: 16_384,
-  /** Reads in a row that may follow a connection's write down the chain. More are cheaper if they wait. */
+  /**
+   * The maximum number of consecutive reads that are sent to the head after a connection's write. For more
+   * reads, it is cheaper to wait for the write.
+   */
   readsBehindWriteMax: 64,
-  /** The greatest value of such a read. It stays in memory until the writes before it have committed. */
+  /**
+   * The largest value that a read after a pending write may return. The value stays in memory until the
+   * earlier writes have committed.
+   */
   bytesBehindWriteMax: 16 * 1024,
-  /** Keys in one snapshot, which consecutive reads of a connection share. */
+  /** The maximum number of keys in one snapshot, which consecutive reads of a connection share. */
   readKeysMax: 256,
-  /** Keys in the first snapshot, when the length of the values is not known yet. */
+  /** The number of keys in the first snapshot, when the sizes of the values are not known yet. */
   readKeysFirst: 16,
-  /** If the replies from one snapshot have more bytes, the next snapshot has fewer keys. */
+  /** If the replies from one snapshot exceed this size, the next snapshot gets fewer keys. */
   readBytesWanted: 256 * 1024,
   queuedBytesMax: 16 * 1024 * 1024,
-  /** Commands in one transaction. */
+  /** The maximum number of commands in one transaction. */
   queuedMax: 32_768,
-  /** Arguments of one command, and of all commands in a transaction. */
+  /** The maximum number of arguments of one command, and of all commands in a transaction together. */
   argumentsMax: 131_072,
-  /** A longer command is read, and then refused. There is room for two of the longest values. */
+  /** A longer command is read completely and then refused. The limit fits two values of the maximum size. */
   commandBytesMax: 17 * 1024 * 1024,
 } as const
 

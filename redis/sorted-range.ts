@@ -20,7 +20,7 @@ export type Range =
   /** Null is greater than any name. */
   | { readonly type: 'name'; readonly min: Bound<string | null>; readonly max: Bound<string | null> }
 
-/** Reads a range from two arguments. @throws {ReplyError} they are no range of this type. */
+/** Parses a range from two arguments. @throws {ReplyError} they are not a valid range of this type. */
 export function rangeAt(args: Args, type: RangeType, { min, max }: { min: number; max: number }): Range {
   if (type === 'rank') return { type, first: Number(int64(args, min)), last: Number(int64(args, max)) }
   if (type === 'score') return { type, min: scoreBound(args.text(min)), max: scoreBound(args.text(max)) }
@@ -57,8 +57,9 @@ export function* within(zset: Collection, range: Range): Generator<Scored, void>
 }
 
 /**
- * Yields members whose names are in the range. If scores differ, names have no order, and Redis leaves the
- * result open. Then this finds what Redis finds in a small set, except for members outside the range.
+ * Yields the members whose names are in the range. If the scores differ, the members are not sorted by name,
+ * and Redis leaves the result unspecified. This function then returns what Redis returns for a small set,
+ * without the members outside the range.
  */
 function* byName(zset: Collection, { min, max }: Range & { type: 'name' }) {
   const [first] = inOrder(zset)
@@ -82,7 +83,7 @@ function* withinDownwards(zset: Collection, { min, max }: Range & { type: 'score
   }
 }
 
-/** Two ranks from 0 on. The second one is not included. */
+/** A range of zero-based ranks. `to` is exclusive. */
 interface Ranks {
   readonly from: number
   readonly to: number
@@ -94,7 +95,7 @@ function ranksOf({ first, last }: Range & { type: 'rank' }, size: number): Ranks
   return from < to ? { from, to } : { from: 0, to: 0 }
 }
 
-/** How much more a member costs on the way downwards. */
+/** The factor by which reading a member in descending order costs more than in ascending order. */
 const DOWNWARDS_COST = 30
 
 /** Returns the members between two ranks, the least first. */
@@ -103,7 +104,7 @@ function byRank(zset: Collection, { from, to }: Ranks): readonly Scored[] {
   return part(downwards(zset), zset.size - to, zset.size - from).reverse()
 }
 
-/** Returns some of what a walk yields, and ends it then. */
+/** Returns the items of an iteration from index `from` up to `to`, and then stops the iteration. */
 function part<T>(walk: Iterable<T>, from: number, to: number): T[] {
   const found: T[] = []
   let at = 0
@@ -117,7 +118,7 @@ function part<T>(walk: Iterable<T>, from: number, to: number): T[] {
 
 export interface Slice {
   readonly isReverse: boolean
-  /** Members of the range to leave out at first, and how many to return then; negative: all. */
+  /** The number of members to skip, and the number to return after them. A negative count means all. */
   readonly offset: number
   readonly count: number
 }

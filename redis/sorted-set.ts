@@ -1,6 +1,6 @@
 /**
- * Sorted sets as collections. Each member keeps its score. A second part, named by the score and the member,
- * puts the members in order, so that a range of scores begins with one search.
+ * Sorted sets, stored as collections. Each member stores its score. A second part, whose id is the score
+ * followed by the name, acts as an index, so that a range of scores starts with one lookup.
  */
 import { type Collection, NO_VALUE } from './collection.ts'
 import { latin1, textOf } from './numbers.ts'
@@ -13,14 +13,16 @@ export interface Scored {
 const ORDER = 'o'
 const SCORE_BYTES = 8
 
-/** The first bit, which is set in the places of positive numbers. */
+/** The highest bit. It is set in the positions of positive scores. */
 const SIGN = 1n << 63n
-/** This place is greater than the places of all scores. */
+/** This position is greater than the position of any score. */
 const END = (1n << 64n) - 1n
 
 const view = new DataView(new ArrayBuffer(SCORE_BYTES))
 
-/** Eight bytes, one for each character, that sort like the scores. 0 and -0 are the same score. */
+/**
+ * Encodes a score as eight bytes (one per character) that sort like the scores. 0 and -0 are the same score.
+ */
 function scoreText(score: number): string {
   view.setFloat64(0, score + 0)
   return positionText(view.getInt8(0) < 0 ? ~view.getBigUint64(0) : view.getBigUint64(0) | SIGN)
@@ -32,7 +34,10 @@ function scoreIn(text: string): number {
   return view.getFloat64(0)
 }
 
-/** The place of a score in the order of all numbers, as it stands at the beginning of an id. */
+/**
+ * Reads the encoded score at the beginning of an id as a 64-bit integer: its position in the order of all
+ * scores.
+ */
 function positionIn(text: string): bigint {
   for (let i = 0; i < SCORE_BYTES; i++) view.setUint8(i, text.charCodeAt(i))
   return view.getBigUint64(0)
@@ -45,7 +50,10 @@ function positionText(position: bigint): string {
   return text
 }
 
-/** Reads the score from the value of a member, which is its text, so that watchers of the key can read it. */
+/**
+ * Parses the score from a member's value. The score is stored as text, so that watchers of the key can read
+ * it.
+ */
 export const scoreOf = (value: Uint8Array): number => Number(textOf(value))
 
 export function scoreAt(zset: Collection | null, name: string): number | null {
@@ -68,7 +76,7 @@ export function removeScored(zset: Collection, name: string): boolean {
   return zset.delete(name)
 }
 
-/** Removes members that the set has, and closes it. */
+/** Removes the given members, which must exist, and calls `close` on the collection. */
 export function removeMembers(zset: Collection, members: readonly Scored[]): void {
   const names = members.map(({ name }) => name)
   zset.removeAll(names, (name) => removeScored(zset, name))
@@ -96,8 +104,9 @@ export function hasScoreAbove(zset: Collection, score: number): boolean {
 const PAGE = 15
 
 /**
- * Yields the members from the greatest down. The store only reads upwards, so this looks for a place where
- * few members are left, by halving the range of scores. A member costs some 30 times as much as upwards.
+ * Yields the members in descending order. The store scans only in ascending order, so this bisects the range
+ * of scores to find a position after which few members are left. A member costs about 30 times as much as in
+ * ascending order.
  */
 export function* downwards(
   zset: Collection,
@@ -112,7 +121,10 @@ export function* downwards(
   }
 }
 
-/** Returns the greatest ids below one, in order: a page or, if they have one score, all of that score. */
+/**
+ * Returns the greatest ids below `end`, in ascending order: at most one page, or all ids of one score if that
+ * score has more.
+ */
 function idsBelow(zset: Collection, end: string, least: bigint): readonly string[] {
   let [low, high] = [least, positionIn(end) + 1n]
   for (let from = low; high - low > 1n; from = (low + high) >> 1n) {

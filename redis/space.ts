@@ -16,48 +16,53 @@ const ZERO = asMillis(0)
 export const NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
 export const KEEP: Expiry = { type: 'keep' }
 
-/** The moment that an expiry leads to if the write happens now. */
+/** Returns the absolute expiry time for a write that happens at `wallMs`. */
 export const momentOf = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
   expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
 
 /** Parts that are read at a time. */
 const PARTS_PER_PAGE = 256
-/** Each member is an item of its own, and all have to fit into one entry. */
+/**
+ * The maximum number of members of a copied collection. Each member is a separate item, and all must fit into
+ * one log entry.
+ */
 const COPIED_MAX = 10_000
 
 /**
- * The most that one program may cost. The unit is about a microsecond of CPU time, and everybody else waits
- * meanwhile. A bound for each command would not do, because a program can have thousands of commands.
+ * The maximum cost of one program. The unit is about a microsecond of CPU time, during which all other
+ * clients wait. A limit per command would not be enough, because a program can have thousands of commands.
  */
 const COST_MAX = 128_000
 const COST_OF_KEY = 2
-/** A part of a collection has a longer key, which has to be put together. */
+/**
+ * The cost of accessing a part of a collection. It is higher because the part's longer key has to be built.
+ */
 const COST_OF_PART = 3
-/** A change is also logged, sent and applied. */
+/** The cost of a change, which must also be logged, sent and applied. */
 const COST_OF_CHANGE = 3
-/** The cost of an item that a walk passes. */
+/** The cost of each item that a range scan visits. */
 const COST_OF_WALKED = 1.2
-/** The cost of a page of a walk, besides its items. */
+/** The fixed cost of each page of a range scan. */
 const COST_OF_PAGE = 8
-/** Bytes that are calculated with, one at a time, for one unit. */
+/** The number of bytes that a byte-by-byte calculation handles for one unit of cost. */
 const CALCULATED_PER_UNIT = 256
-/** Bytes of keys and values that are copied for one unit. */
+/** The number of bytes of keys and values that are copied for one unit of cost. */
 const BYTES_PER_UNIT = 1024
-/** All servers and subscribers get a published message. */
+/** The cost of publishing a message, which is sent to all servers and subscribers. */
 const COST_OF_MESSAGE = 12
 const COST_OF_SCRIPT_MS = 1000
-/** A walk looks at all changed items. This number of them costs one unit. */
+/** A range scan also examines all items that the program has changed. This many of them cost one unit. */
 const CHANGED_PER_UNIT = 32
 /**
- * The count is only an estimate, so a program that only one replica runs is also measured. But one pause of
- * the garbage collector must not end an ordinary request. So a program that costs no more than this has a
- * more generous bound, which still ends it if its pages are slow: the store may have to wait for its disk.
+ * The counted cost is only an estimate, so a program that runs at only one replica is also timed. But one
+ * garbage collection pause must not abort an ordinary request. So a program up to this cost gets a longer
+ * time limit. That limit still aborts it if the store is slow because it waits for its disk.
  */
 const SMALL_COST_MAX = COST_MAX / 8
 const SMALL_MS_MAX = 300
 /** A read that can pause does so after this much CPU time. */
 const PAUSE_MS = 70
-/** The clock is read at each page of a walk, and after this much of other work. */
+/** The clock is read at each page of a range scan, and after this many units of other work. */
 const COST_BETWEEN_LOOKS = 2000
 
 type Item = Versioned & { readonly key: Key }
@@ -68,23 +73,29 @@ export class Space {
   readonly #seed: number
   readonly #host: ProgramHost | null
   /**
-   * The user who has asked a Redis listener; null: there is no such listener, so the program cannot publish.
+   * The Redis user who sent the program. Null if it did not come through a Redis listener; it then cannot
+   * publish.
    */
   readonly user: Principal | null
-  /** Messages that leave once the program has committed. */
+  /** The pub/sub messages to send once the program has committed. */
   readonly messages: Uint8Array[] = []
-  /** The keys that commands have read for a client that caches; null: nobody wants to know them. */
+  /**
+   * The keys that commands have read, for a client with client-side caching. Null if reads are not tracked.
+   */
   read: Set<Key> | null = null
-  /** Lets scripts use keys beyond their KEYS; null: they may not. */
+  /** Lets scripts use keys beyond their KEYS. Null if they may not. */
   reach: Reach | null = null
   /** Whether the program is a read that pauses when its time is up (long-reads.ts). */
   mayPause = false
-  /** Whether that time is up. */
+  /** True once a read that can pause has used up its time. */
   mustPause = false
   #messageBytes = 0
-  /** The new value of each changed item; null: it was deleted. */
+  /** The new value of each changed item, or null if it was deleted. */
   readonly #changed = new Map<Key, Versioned | null>()
-  /** The earlier entry of `#changed` for each change by the present command; undefined: none. */
+  /**
+   * The undo log of the current command: the previous entry of `#changed` for each change, or undefined if
+   * there was none.
+   */
   #before: { readonly key: Key; readonly item: Versioned | null | undefined }[] = []
   #scriptTime: TimeBudget | null = null
   #draws = 0
@@ -92,7 +103,7 @@ export class Space {
   #looksAtCost = COST_BETWEEN_LOOKS
   #clock: PieceClock | null = null
 
-  /** The seed changes what `random` draws. Only a program that writes nothing may have one. */
+  /** `seed` varies the results of `random`. Only a read-only program may have a seed. */
   constructor(state: ProgramState, seed = 0, user: Principal | null = null, host: ProgramHost | null = null) {
     this.#host = host
     this.#state = state
@@ -100,7 +111,7 @@ export class Space {
     this.user = user
   }
 
-  /** The server that runs the program. A space of values that have been read already has none. */
+  /** The server that runs the program. A space that only wraps values that were already read has no host. */
   get host(): ProgramHost {
     if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
     return this.#host
@@ -111,7 +122,7 @@ export class Space {
     if (this.#scriptTime !== null) return this.#scriptTime
     const costBefore = this.#cost
     let usedMs = 0
-    // That time includes the commands of the scripts, which have counted their work already.
+    // Script time includes the scripts' commands, whose cost has already been counted.
     this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
       usedMs += ms
       this.#count(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
@@ -131,8 +142,8 @@ export class Space {
   }
 
   /**
-   * Draws a number from 0 to 1. Without a seed, it depends on the state alone, so that all members of a
-   * quorum draw the same.
+   * Returns a random number from 0 to 1. Without a seed, it depends only on the state, so that all members of
+   * a quorum get the same number.
    */
   random(): number {
     const draw = Math.imul(++this.#draws, 0x9e3779b1)
@@ -144,14 +155,17 @@ export class Space {
     return this.#cost
   }
 
-  /** Lets a read that has paused go on with the state of a later program, and with new time. */
+  /** Resumes a paused read on the state of a later program, with a fresh time budget. */
   resumeOn(later: Space): void {
     this.#state = later.#state
     this.#clock = null
     this.mustPause = false
   }
 
-  /** The CPU time so far; 0 if other replicas repeat the program, because then only the count may decide. */
+  /**
+   * Returns the CPU time so far. It returns 0 if other replicas also run the program, because then only the
+   * deterministic cost may abort it.
+   */
   #usedMs(): number {
     if (this.#state.isRepeated || this.#host === null) return 0
     this.#clock ??= new PieceClock(this.#host.ports)
@@ -167,8 +181,9 @@ export class Space {
   }
 
   /**
-   * The CPU time that the program may use. Its changes are encoded and appended in the same piece. That is
-   * taken to last as long again as their share of the cost, so a large write has two thirds of the time.
+   * The CPU time that the program may use. Encoding and appending its changes must fit into the same time
+   * slice. That is assumed to take as long again as the changes' share of the cost, so a large write gets two
+   * thirds of the time.
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
@@ -186,17 +201,19 @@ export class Space {
     if (this.#cost > COST_MAX) throw new ProgramStopped(TOO_MUCH)
   }
 
-  /** Counts work on so many bytes. @throws {ProgramStopped} the whole program has done too much. */
+  /**
+   * Counts the cost of copying `bytes` bytes. @throws {ProgramStopped} the whole program has done too much.
+   */
   spendBytes(bytes: number): void {
     this.spend(Math.floor(bytes / BYTES_PER_UNIT))
   }
 
-  /** Counts a calculation that looks at each of so many bytes. */
+  /** Counts the cost of a calculation that examines each of `bytes` bytes. */
   spendOnEachByte(bytes: number): void {
     this.spend(bytes / CALCULATED_PER_UNIT)
   }
 
-  /** Counts work on one item of so many bytes. */
+  /** Counts the cost of one item of the given size. */
   spendOnItem(bytes: number, cost = 1): void {
     this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
   }
@@ -210,12 +227,12 @@ export class Space {
     this.messages.push(message)
   }
 
-  /** Ends a command that has succeeded. */
+  /** Keeps the changes of a command that has succeeded. */
   keep(): void {
     if (this.#before.length > 0) this.#before = []
   }
 
-  /** Takes back what a command has changed that failed. */
+  /** Rolls back the changes of a command that has failed. */
   undo(): void {
     for (const { key, item } of this.#before.reverse()) {
       if (item === undefined) this.#changed.delete(key)
@@ -236,7 +253,7 @@ export class Space {
     return plain(this.item(key))
   }
 
-  /** Reads whatever is stored under a key, also the root or a part of a collection. */
+  /** Reads the raw item at a key, which may also be the root or a part of a collection. */
   item(key: Key): Versioned | null {
     const changed = this.#changed.get(key)
     const item = changed === undefined ? this.#stored(key) : changed
@@ -269,7 +286,7 @@ export class Space {
     if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
   }
 
-  /** Gives another key what one key holds, with its time to live. */
+  /** Copies a key's value and time to live to another key. */
   copy(from: Key, to: Key): void {
     const source = this.item(from)
     if (source === null) return
@@ -279,7 +296,8 @@ export class Space {
     if ((root.counts[0] ?? 0) > COPIED_MAX)
       throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
     const born = this.#state.seq
-    // The old collection may have the same birth. Its parts must not become those of the copy.
+    // The old collection at `to` may have been created by this same entry, so its parts have the same prefix
+    // as the copy's. Delete them first.
     this.delete(to)
     this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
     const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]
@@ -307,7 +325,10 @@ export class Space {
     this.#change(key, next)
   }
 
-  /** Leaves out the changed parts of a collection that has ended. The head deletes those that are stored. */
+  /**
+   * Discards the pending changes to the parts of a deleted collection. The head deletes its stored parts
+   * later.
+   */
   forgetParts(prefix: Key): void {
     this.spend(this.#changed.size / CHANGED_PER_UNIT)
     for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
@@ -327,8 +348,9 @@ export class Space {
   }
 
   /**
-   * Reads items in byte order that begin with `prefix` and are greater than `after`. Only an empty page says
-   * that there are no more, because the store also ends a page where its values are large.
+   * Reads a page of items, in byte order, that begin with `prefix` and are greater than `after`. Only an
+   * empty page means that there are no more, because the store also returns short pages if the values are
+   * large.
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
@@ -345,7 +367,7 @@ export class Space {
       const items = stored.filter(({ key }) => !this.#changed.has(key))
       for (const key of changed) {
         const now = this.#changed.get(key) ?? null
-        // A changed item behind the last stored one belongs to a later page.
+        // A changed item after the last stored item of this page belongs to a later page.
         if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
       }
       if (items.length > 0 || last === null)
@@ -354,7 +376,7 @@ export class Space {
     }
   }
 
-  /** The keys that commands have changed, even if a later command has taken that back. */
+  /** The keys that commands have changed, even if a later command reverted the change. */
   get changed(): Key[] {
     return [...this.#changed.keys()].filter((key) => !isReserved(key))
   }
@@ -372,12 +394,12 @@ export class Space {
   }
 }
 
-/** Clients must not make what only commands on collections may make. */
+/** Refuses a string value that looks like the root of a collection, so that clients cannot forge one. */
 function refuseRoot(value: Uint8Array): void {
   if (isRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
 }
 
-/** Passes on a plain value. @throws {ReplyError} it is the root of a collection. */
+/** Returns a plain value unchanged. @throws {ReplyError} the value is the root of a collection. */
 export function plain(found: Versioned | null): Versioned | null {
   if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
   return found

@@ -18,9 +18,9 @@ import type { Scheduler } from '../server/scheduler.ts'
 export type ReadDone = (result: ReadResult | Failure) => void
 export type WriteDone = (result: WriteResult | Failure) => void
 
-/** Carries the writes of one connection, which take effect in the order of the calls of `write`. */
+/** Carries the writes of one connection. They are applied in the order of the calls to `write`. */
 export interface WriteLane {
-  /** Whether a write to this chain may be given now, although earlier ones have not ended. */
+  /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
   mayFollow(chain: ChainId): boolean
   /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void
@@ -30,18 +30,22 @@ export interface WriteLane {
 export interface RedisStore {
   readonly id: ServerId
   readonly view: ClusterView
-  /** The newest configurations that the store knows. A move has ended in both chains, or in neither. */
+  /**
+   * The newest configurations that the store knows. They are consistent: a slot move has finished in both of
+   * its chains or in neither.
+   */
   readonly chains: readonly ChainConfig[]
   readonly scheduler: Scheduler
-  /** Tells the replicas the time. The scheduler does that for the work that it runs. */
+  /** Passes the current time to the replicas. Work that the scheduler runs does not need this call. */
   updateTime(): void
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void
-  /** Makes a write that keeps no order with any other. */
+  /** Sends a write that is not ordered relative to any other write. */
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void
   openLane(): WriteLane
   /**
-   * Returns the size of a key's newest value, committed or not; -1: it is absent. Null: a write would
-   * not take its place at once and behind all earlier ones, for example because the head is elsewhere.
+   * Returns the size of a key's newest value, committed or not, or -1 if the key is absent. Returns null if a
+   * write would not be appended at once after all earlier writes, for example because the head is on another
+   * server.
    */
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */
@@ -50,7 +54,9 @@ export interface RedisStore {
   tellOthers(payload: Uint8Array): void
   /** Called with each message from the listener of another server. */
   onTold: (payload: Uint8Array) => void
-  /** Number of committed keys in this server's replica of the chain; null: it is not known. */
+  /**
+   * Returns the number of committed keys in this server's replica of the chain, or null if it is not known.
+   */
   keyCount(chain: ChainId): number | null
   /** The newest entry that this server's replica of the chain has committed. */
   committed(chain: ChainId): number

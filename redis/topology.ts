@@ -27,7 +27,7 @@ export interface Seat {
   readonly address: Address
 }
 
-/** A seat as CLUSTER NODES shows it. */
+/** A node as CLUSTER NODES lists it. */
 export interface ClusterNode extends Seat {
   /** Whether this is the second port of a server, for the chains that it follows. */
   readonly follows: boolean
@@ -102,10 +102,11 @@ export class Topology {
   }
 
   /**
-   * Finds the chain of all these keys.
+   * Finds the chain that has all these keys.
    *
-   * @param oneSlot - whether all keys must have one slot, as in Redis Cluster. Otherwise one chain is enough.
-   * @throws {ReplyError} the keys are in several places, or no server has them.
+   * @param oneSlot - whether all keys must have the same slot, as in Redis Cluster. Otherwise the same chain
+   * is enough.
+   * @throws {ReplyError} the keys are in different slots or chains, or no server has them.
    */
   routeOf(keys: readonly Key[], oneSlot: boolean): Route {
     this.#current()
@@ -123,8 +124,8 @@ export class Topology {
   }
 
   /**
-   * Returns the chain that is to take over a slot, if this server is its head. A client may know the new map
-   * before this server does. If it comes too early, the replica sends it back.
+   * Returns the chain that a slot is moving to, if this server is its head. A client may know the new map
+   * before this server does. If its request arrives too early, the replica redirects it.
    */
   #incoming(slot: number): Route | null {
     const move = this.#slots[slot]?.config.moving
@@ -147,15 +148,15 @@ export class Topology {
     return this.#store.view.redisAddress(server)
   }
 
-  /** Makes the id of a server in the Redis Cluster or, if `follows`, the id of the server's second port. */
+  /** Computes the Redis Cluster node id of a server or, if `follows` is set, of the server's second port. */
   idOf(server: ServerId, follows = false): string {
     const name = `${this.#store.view.map.clusterId}/${server}${follows ? '/follows' : ''}`
     return sha1(name)
   }
 
   /**
-   * Lists the members that answer and whose port is known, the head first. Some clients remember for ever
-   * whether an address is a master or a replica. So a server that leads a chain has a second port for the
+   * Lists the serving members whose Redis port is known, head first. Some clients cache forever whether an
+   * address is a master or a replica. So a server that is the head of one chain has a second port for the
    * chains that it follows.
    */
   seatsOf(config: ChainConfig): Seat[] {

@@ -1,7 +1,7 @@
 /**
- * Client-side caching, as Redis has it: a client keeps what it has read, and is told when a key has changed.
- * This server remembers which connection has read which key, at which commit, and follows the changefeed.
- * If it cannot be sure that it has told every change, it tells the clients to forget everything.
+ * Redis's client-side caching: a client caches what it has read, and receives an invalidation when a key
+ * changes. This server remembers which connection read which key at which commit, and follows the change
+ * feed. If it may have missed a change, it tells the clients to flush their caches.
  */
 
 import type { FeedItem } from '../client/chain-feed.ts'
@@ -15,29 +15,29 @@ import { inDatabase } from './databases.ts'
 import { INVALIDATIONS, maySee } from './permissions.ts'
 import { ReplyError } from './reply-error.ts'
 
-/** Whether the client keeps what its next command reads. */
+/** True if the client caches what its next command reads. */
 export function isTracked({ tracking, caching }: ClientState): boolean {
   if (tracking === null) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
 }
 
-/** Memory for one reader of a key besides the key; an estimate. */
+/** The estimated memory overhead of one reader of a key, in addition to the key. */
 const READER_BYTES = 250
-/** Prefixes of all connections together. Each costs time at every change. */
+/** The limit for the prefixes of all connections together. Every change is compared with every prefix. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_BYTES = 100
 const WRITTEN_MAX = 10_000
-/** Clients forget everything whenever the changes of some chain have not been confirmed for this long. */
+/** Clients flush their caches whenever the change feed of some chain has not been confirmed for this long. */
 const SILENCE_MS = 3_000
 
 /**
- * Stands for a connection among the readers of a key. So what is left of a connection that has ended is
- * small, until the keys that it has read are changed or forgotten.
+ * Represents a connection among the readers of a key. After the connection closes, only this small object
+ * stays in memory, until the keys that it read are changed or evicted.
  */
 interface Reader {
-  /** Null: the connection has ended. */
+  /** Null once the connection has closed. */
   client: ClientState | null
-  /** The user for whom the prefixes count. */
+  /** The user whose quota the prefixes count against. */
   readonly owner: string
   prefixBytes: number
 }
@@ -48,9 +48,9 @@ interface TrackingOptions {
     readonly ports: EventLoop
     readonly proxies: boolean
   }
-  /** Returns the connection with a number. */
+  /** Returns the connection with the given client id. */
   find(id: number): ClientState | null
-  /** Memory for what clients have read. Beyond it, the readers of the oldest key are told to forget it. */
+  /** The memory limit for tracked keys. Above it, the oldest key is invalidated and evicted. */
   readonly bytesMax: number
 }
 
@@ -61,7 +61,7 @@ export class Tracking implements ChangeListener {
   readonly #readBytesMax: number
   readonly #clients = new Map<ClientState, Reader>()
   readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
-  /** The clients that are told of all keys with some prefix. */
+  /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
   readonly #broadcasts = new Set<ClientState>()
   /** The newest write of each key by a connection with NOLOOP. */
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
@@ -86,9 +86,9 @@ export class Tracking implements ChangeListener {
   }
 
   /**
-   * Begins or goes on to tell a connection of changes.
+   * Turns tracking on for a connection, or updates its options.
    *
-   * @throws {ReplyError} the user has too many prefixes. Then nothing has changed.
+   * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
    */
   begin(client: ClientState, mode: TrackingMode): void {
     const reader = this.#clients.get(client) ?? {
@@ -117,11 +117,11 @@ export class Tracking implements ChangeListener {
   }
 
   /**
-   * Remembers what a connection has just been shown.
+   * Records the keys that were just returned to a connection.
    *
-   * @param at - the commit that the values reflect. If a later change of a key has already been told, or is
-   * not followed, the client has to forget that key at once. That also holds for broadcasts: the message
-   * about the change may have overtaken the reply.
+   * @param at - the commit that the values reflect. A key is invalidated at once if a later change of it was
+   * already delivered, or if its changes are not followed. This also applies in broadcast mode, because the
+   * invalidation may have overtaken the reply.
    */
   note(client: ClientState, shown: readonly Key[], at: number): void {
     const isBroadcast = this.#broadcasts.has(client)
@@ -142,7 +142,7 @@ export class Tracking implements ChangeListener {
       }
       const earlier = readers.get(reader)
       if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
-      // The oldest read counts: the client may still keep the reply of another command on this key.
+      // Keep the oldest read, because the client may still cache the reply of an earlier command on this key.
       // Rule: second-read-hides-change
       if (earlier === undefined || at < earlier) readers.set(reader, at)
     }
@@ -157,7 +157,7 @@ export class Tracking implements ChangeListener {
     }
   }
 
-  /** Tells a connection to forget keys that it has just been shown. */
+  /** Sends a connection an invalidation for keys that were just returned to it. */
   invalidate(client: ClientState, keys: readonly Key[]): void {
     this.#tell(client, keys)
   }
@@ -168,11 +168,11 @@ export class Tracking implements ChangeListener {
     if (readers.size === 0) this.#readers.delete(key)
   }
 
-  /** Remembers a write of a connection that does not want to be told of its own changes. */
+  /** Records a write of a connection with NOLOOP, which wants no invalidations for its own changes. */
   wrote(client: ClientState, keys: readonly Key[], seq: number): void {
     const reader = this.#clients.get(client)
     if (reader === undefined || client.tracking?.noLoop !== true) return
-    // A change that comes much later is told; that costs the client one more read.
+    // After clearing, a client may get an invalidation for its own write. That only costs it one more read.
     if (this.#written.size >= WRITTEN_MAX) this.#written.clear()
     for (const key of keys) this.#written.set(key, { reader, seq })
   }
@@ -196,7 +196,7 @@ export class Tracking implements ChangeListener {
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
       for (const [reader, at] of readers) {
-        if (seq <= at) continue // it has read this very change
+        if (seq <= at) continue // the client has already read this change
         const { client } = reader
         if (client !== null && this.#isOwn(client, key, seq)) continue
         this.#forget(key, readers, reader)
@@ -206,7 +206,10 @@ export class Tracking implements ChangeListener {
     for (const [client, keys] of told) this.#tell(client, [...keys])
   }
 
-  /** Whether a connection is told of every change of a key. As in Redis, its database does not matter. */
+  /**
+   * True if a connection gets an invalidation for every change of this key. As in Redis, its selected
+   * database does not matter.
+   */
   #hearsAllOf({ tracking, principal }: ClientState, key: Key): boolean {
     const prefixes = tracking?.prefixes ?? []
     const name = this.#nameOf(key)
@@ -224,17 +227,23 @@ export class Tracking implements ChangeListener {
     if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
   }
 
-  /** A client that hears broadcasts may have read these slots through another connection. */
+  /**
+   * Flushes the caches of broadcast clients, which may have read the newly followed slots through another
+   * connection.
+   */
   onBegun(): void {
     for (const client of this.#broadcasts) this.#tell(client, null)
   }
 
-  /** Broadcasts only name keys that the user may read now. It may have cached others before. */
+  /**
+   * Flushes a broadcast client's cache. It may have cached keys that its user can no longer read, and would
+   * get no more invalidations for them.
+   */
   onRightsChanged(client: ClientState): void {
     if (this.#broadcasts.has(client)) this.#tell(client, null)
   }
 
-  /** Nobody knows what has changed, so everything that was read has to be forgotten. */
+  /** Flushes the caches of all clients, because it is unknown which keys have changed. */
   onLost(): void {
     this.#flushedAtMs = this.#listener.ports.timers.nowMs()
     this.#readers.clear()
@@ -242,7 +251,7 @@ export class Tracking implements ChangeListener {
     for (const client of this.#clients.keys()) this.#tell(client, null)
   }
 
-  /** Tells a client to forget these keys, or all keys if `keys` is null. */
+  /** Sends a client an invalidation for these keys, or for all keys if `keys` is null. */
   #tell(client: ClientState, keys: readonly Key[] | null): void {
     const { tracking } = client
     if (tracking === null || client.closed) return
@@ -256,7 +265,7 @@ export class Tracking implements ChangeListener {
         })
       return
     }
-    // In RESP2, only a subscriber can tell a message from a reply.
+    // In RESP2, only a subscribed client can distinguish a message from a reply.
     if (target.protocol === 2 && !target.subscriptions.channels.has(INVALIDATIONS)) return
     target.say((message) => {
       if (target.protocol === 3) {

@@ -1,9 +1,9 @@
 import type { Timer, Timers } from '../protocol/timers.ts'
 
 export interface UnauthenticatedLimits {
-  /** One connection more cuts the oldest one off. */
+  /** The maximum number of unauthenticated connections. A further one closes the oldest. */
   readonly countMax: number
-  /** A connection that has not logged in by then is cut off. */
+  /** A connection that has not logged in within this time is closed. */
   readonly timeoutMs: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * Keeps the writes of one connection in their order (PROTOCOL, "The order of writes"). They are pipelined
- * only while none of them can be overtaken. In every other case the next write waits until all have ended.
+ * Keeps the writes of one connection in order (PROTOCOL, "The order of writes"). Writes are pipelined only
+ * while none of them can be overtaken. Otherwise the next write waits until all earlier ones have finished.
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -10,10 +10,13 @@ import type { ChainId } from '../protocol/ids.ts'
 import type { LocalCalls } from '../server/clients/local-calls.ts'
 import type { WriteDone, WriteLane } from './store.ts'
 
-/** Writes to the heads of this server. A write may follow one that has its position in the same log. */
+/**
+ * Sends writes to the heads on this server. A write may be pipelined after one that is already in the same
+ * chain's log.
+ */
 export class LocalLane implements WriteLane {
   readonly #calls: Pick<LocalCalls, 'write'>
-  /** The chain in whose log the last write is; null: that write is parked, or was refused. */
+  /** The chain whose log contains the last write, or null if that write was parked or refused. */
   #loggedIn: ChainId | null = null
 
   constructor(calls: Pick<LocalCalls, 'write'>) {
@@ -37,13 +40,14 @@ export interface ProxyPaths {
   /** Gives a write to the proxy's native client, which keeps the order of this lane through all retries. */
   forward(chain: ChainId, command: WriteCommand, done: WriteDone): void
   /**
-   * Whether that client has room for pipelines. Otherwise each connection goes on with one write at a time.
+   * True if the native client has capacity for pipelined writes. Otherwise each connection sends one write at
+   * a time.
    */
   hasRoom(): boolean
 }
 
 interface RefusedWrite {
-  /** Its position among the writes of the lane. */
+  /** The position of this write among the writes of the lane. */
   readonly index: number
   readonly chain: ChainId
   readonly command: WriteCommand
@@ -51,19 +55,20 @@ interface RefusedWrite {
 }
 
 /**
- * Writes to the heads of all servers. Each of the two paths keeps its own order, so the writes of a lane are
- * never on both at once.
+ * Sends writes to the heads on any server, either locally or through the native client. Each path keeps only
+ * its own order, so a lane never has writes on both paths at once.
  */
 export class ProxyLane implements WriteLane {
   readonly #paths: ProxyPaths
   /**
-   * The configuration by which the path was chosen. After another one, the lane empties and chooses again.
+   * The configuration from which the path was chosen. When it changes, the lane drains and then chooses
+   * again.
    */
   #config: ChainConfig | null = null
   #writes = 0
   #localCount = 0
   #forwardedCount = 0
-  /** Writes that the local head has refused. They are forwarded when all other local ones have ended. */
+  /** Writes that the local head has refused. They are forwarded once all other local writes have finished. */
   #refused: RefusedWrite[] = []
 
   constructor(paths: ProxyPaths) {
@@ -106,6 +111,6 @@ export class ProxyLane implements WriteLane {
   }
 }
 
-/** Whether a request has had no effect here, and another server or chain has to be asked. */
+/** True if a request had no effect here, and must be sent to another server or chain. */
 export const isElsewhere = (result: ReadResult | WriteResult | ChangesResult | Failure): boolean =>
   result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'

@@ -1,4 +1,7 @@
-/** ACL shows the cluster's users as Redis would. The coordinators keep them; nothing here can change them. */
+/**
+ * The ACL command, which displays the cluster's users in Redis's format. It is read-only: the coordinators
+ * store the users.
+ */
 import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
 import { checkArity } from '../command.ts'
 import { int64 } from '../numbers.ts'
@@ -14,7 +17,7 @@ const GENERATED_BITS_MAX = 4096
 
 const COMMANDS_OF = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
 
-/** One grant in the words of Redis: which commands, on which keys, on which channels. */
+/** One grant in Redis's ACL syntax: the allowed commands, keys and channels. */
 interface Rule {
   readonly commands: string
   readonly keys: string
@@ -83,7 +86,7 @@ const categories: Serve = ({ listener }, args, reply) => {
   reply.texts(found.map(({ name }) => name))
 }
 
-/** Makes a random password, for `catenary user add --password-file -` for example. */
+/** Generates a random password, for example for `catenary user add --password-file -`. */
 const generate: Serve = ({ listener }, args, reply) => {
   const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))

@@ -1,4 +1,4 @@
-/** BITFIELD: integers of 1 to 64 bits at any place in a value. */
+/** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { int64, toInt64 } from '../numbers.ts'
@@ -26,10 +26,10 @@ interface Step {
 }
 
 /**
- * Reads where a field is and how wide.
+ * Parses the type and the offset of a field.
  *
- * @param index - of the type, such as `u8`. The next argument is the position: the number of a bit, or `#2`
- * for the third field of that size.
+ * @param index - the index of the type argument, such as `u8`. The next argument is the offset: a bit number,
+ * or `#2` for the third field of that width.
  */
 function fieldAt(args: Args, index: number): Field {
   const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(args.text(index)) ?? []
@@ -83,7 +83,7 @@ function write(value: Uint8Array, { bits, at }: Field, number: bigint): void {
   }
 }
 
-/** The number as it fits into a field. Null: it does not fit, and nothing is to be written. */
+/** Applies the overflow rule to a number. Returns null if the number does not fit and must not be written. */
 function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): bigint | null {
   const span = 1n << BigInt(bits)
   const [least, greatest] = isSigned ? [-span / 2n, span / 2n - 1n] : [0n, span - 1n]
@@ -96,7 +96,7 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 /** Bits that are read and written for one unit of a program's cost. */
 const BITS_PER_UNIT = 6
 
-/** Does the steps in their order, each on what those before it have left. */
+/** Executes the operations in order. Each one sees the changes of the earlier ones. */
 const bitField: Run = (space, args, reply) => {
   const steps = stepsOf(args)
   for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
@@ -112,7 +112,7 @@ const bitField: Run = (space, args, reply) => {
       reply.integer(old)
       continue
     }
-    // A negative number that is set in a field without a sign counts as a large one.
+    // A negative number that is written to an unsigned field counts as a large positive number.
     const wanted = type === 'INCRBY' ? old + amount : field.isSigned ? amount : BigInt.asUintN(64, amount)
     const next = fitted(wanted, field, overflow)
     if (next !== null) write(value, field, next)

@@ -49,7 +49,7 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
   const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
   const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
-  // Only BITCOUNT compares them before they are cut to the value.
+  // Only BITCOUNT compares start and end before they are clamped to the length of the value.
   if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
   return { first: position(start) * bits, last: (Math.min(position(end), size - 1) + 1) * bits - 1 }
 }

@@ -12,7 +12,7 @@ import type { Args } from '../request-reader.ts'
 import type { ListenerServices, RedisSession, SessionCommand } from '../session.ts'
 import { container, type Subcommand, type Subcommands } from './container.ts'
 
-/** Subscriptions of each kind that one connection may have. */
+/** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
 const TOO_MANY_TO_SHOW = 'ERR there are too many subscriptions to look at them in one request'
 
@@ -56,7 +56,8 @@ function subscribe(name: string, kind: Kind): SessionCommand {
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Subscribes to channels.',
-    // Every change after the confirmation has to become an event, so the feed begins first.
+    // Start the change feed before confirming, because every change after the confirmation must produce an
+    // event.
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
       const hearsEvents = args.texts(1).some((channel) => isOfEvents(kind, channel))
@@ -87,7 +88,10 @@ const unsubscribe = (name: string, kind: Kind): SessionCommand => ({
   },
 })
 
-/** A shard's channel belongs to a slot, as a key does. @throws {ReplyError} no replica here has that slot. */
+/**
+ * A shard channel belongs to a slot, like a key. @throws {ReplyError} no replica at this server has that
+ * slot.
+ */
 const checkShard = (listener: ListenerServices, channel: string) =>
   listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
@@ -136,8 +140,8 @@ const PUBSUB: Subcommands = {
 }
 
 /**
- * Publishes from a script. The message leaves when the script has committed, so nobody has received it yet,
- * and the answer is 0.
+ * Publishes from a script. The message is sent only after the script has committed, so the reply always
+ * reports 0 receivers.
  */
 const publishLater =
   (kind: 'channels' | 'shardChannels'): Run =>

@@ -11,7 +11,10 @@ import { byName, refusing, type Subcommands, sayNone, sayZero } from './containe
 import { linesOf } from './information.ts'
 import { keysInSlot } from './scanning.ts'
 
-/** Redis's nodes have a second port, higher by this much. Ours have none, but the reply needs the field. */
+/**
+ * The offset of a Redis node's cluster bus port. Our servers have no such port, but the reply needs the
+ * field.
+ */
 const BUS_OFFSET = 10_000
 
 function saySeat({ id, address }: Seat, reply: ReplyWriter): void {

@@ -8,7 +8,7 @@ import type { ListenerServices, RedisSession, Serve, SessionCommand } from '../s
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 
-/** The description of one command can have some kilobytes. */
+/** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
 
 function describe(command: Command, reply: ReplyWriter): void {

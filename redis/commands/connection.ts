@@ -174,7 +174,7 @@ const killClients: Serve = (session, args, reply) => {
   reply.integer(found.length)
 }
 
-/** Closes a connection. If that is the session's own, the client still gets the reply. */
+/** Closes the connection `other`. A client that closes its own connection still gets the reply. */
 function closeSession(session: RedisSession, other: RedisSession): void {
   if (other === session) other.end()
   else other.kill()
@@ -243,9 +243,12 @@ const CLIENT: Subcommands = {
 const SERVED_ALONE =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
 
-/** Answers at once: every write that was answered is on all members of its chain. */
+/**
+ * Implements WAIT. It answers at once, because every acknowledged write is already on all members of its
+ * chain.
+ */
 const wait: Serve = (session, args, reply) => {
-  int64(args, 1) // the number of replicas only has to be valid
+  int64(args, 1) // the number of replicas is only validated
   const timeout = toInt64(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
@@ -315,7 +318,8 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     name: 'select',
     arity: 2,
     summary: 'Chooses a database.',
-    // The commands of a transaction get their keys, with the database, when they are queued.
+    // A proxy refuses SELECT in a transaction, because keys get their database prefix when a command is
+    // queued.
     isQueued: ({ proxies }) => !proxies,
     serve: (session, args, reply) => {
       const database = integer(args, 1)

@@ -5,14 +5,17 @@ import type { ReplyWriter } from '../reply-writer.ts'
 import type { Serve } from '../session.ts'
 
 export interface Subcommand {
-  /** Number of arguments, both names included; negative: at least so many. */
+  /**
+   * The number of arguments, including the command and subcommand names. A negative value -n means at least
+   * n.
+   */
   readonly arity: number
   readonly serve: Serve
 }
 
 export type Subcommands = Readonly<Record<string, Subcommand>>
 
-/** Makes a command that calls one of its subcommands by name. */
+/** Creates a handler that dispatches to a subcommand by its name. */
 export const byName =
   (name: string, table: Subcommands): Serve =>
   (session, args, reply, mayWait) => {
@@ -27,7 +30,7 @@ export const byName =
     return found.serve(session, args, reply, mayWait)
   }
 
-/** Makes the parts of a command that consists of these subcommands. */
+/** Creates the fields of a command that consists of these subcommands. */
 export const container = (name: string, table: Subcommands) => ({
   name,
   arity: -2,
@@ -35,7 +38,7 @@ export const container = (name: string, table: Subcommands) => ({
   serve: byName(name, table),
 })
 
-/** Makes a subcommand that always answers with this error. */
+/** Creates a subcommand that always answers with this error. */
 export const refusing = (arity: number, error: string): Subcommand => ({
   arity,
   serve: () => {

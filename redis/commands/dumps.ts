@@ -16,9 +16,11 @@ import { scoreOf, setScore } from '../sorted-set.ts'
 import { NEVER, type Space } from '../space.ts'
 import { expiryAt } from './set-options.ts'
 
-/** Most members that RESTORE takes, because one program cannot write more. */
+/** The maximum number of members that RESTORE accepts, because one program cannot write more. */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
-/** Most bytes of a payload and of its unpacked strings together. The largest value always fits. */
+/**
+ * The maximum size of a payload and its decompressed strings together. The largest allowed value always fits.
+ */
 const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
 
 /** The cost of writing one member, besides that of reading it. */
@@ -40,7 +42,7 @@ const dump: Run = (space, args, reply) => {
   reply.bulk(writer.end())
 }
 
-/** @throws {ReplyError} there are too many for one reply. */
+/** @throws {ReplyError} there are too many members for one reply. */
 function writeMembers(collection: Collection, writer: DumpWriter): void {
   const { type, size } = collection
   writer.count(size)
@@ -60,7 +62,7 @@ function writeMembers(collection: Collection, writer: DumpWriter): void {
 
 interface RestoreOptions {
   readonly replaces: boolean
-  /** Whether the time to live is a moment since 1970. */
+  /** True if the time to live is an absolute Unix time. */
   readonly isAbsolute: boolean
 }
 
@@ -107,11 +109,11 @@ const restore: Run = (space, args, reply) => {
   reply.ok()
 }
 
-/** @throws {RdbError} the members are damaged. */
+/** @throws {RdbError} the members are corrupt. */
 function putValue(space: Space, key: Key, value: RdbValue | null): void {
   if (value === null) throw new ReplyError('ERR DUMP payload version or checksum are wrong')
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
-  // Members may point into the payload, which must not stay in memory with them: they are copied.
+  // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
   space.delete(key)
   const collection = openCollection(space, key, value.type)
@@ -154,6 +156,6 @@ export const DUMP_COMMANDS: readonly Command[] = [
     run: dump,
   },
   { ...RESTORE, name: 'restore' },
-  // MIGRATE sends this if it comes from a cluster.
+  // Redis's MIGRATE sends this command if the source is a cluster.
   { ...RESTORE, name: 'restore-asking' },
 ]

@@ -1,5 +1,6 @@
 /**
- * Commands on hashes. Each field is an item of its own in the chain, so a change costs what the field costs.
+ * Commands on hashes. Each field is stored as a separate item in the chain, so the cost of a change depends
+ * on the field and not on the whole hash.
  */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'

@@ -135,10 +135,13 @@ function errorStats({ listener }: RedisSession): Fields {
   return fields
 }
 
-/** The number of keys in each database; null: it is not known. */
+/** The number of keys in each database, or null if it is not known. */
 type KeyCounts = ReadonlyMap<string, number> | null
 
-/** Longest wait for the section Keyspace if INFO does not name it. Clients send INFO when they connect. */
+/**
+ * The longest wait for the Keyspace section if INFO did not ask for it by name. Clients send INFO when they
+ * connect.
+ */
 const COUNT_WAIT_MS = 200
 
 const mayCount = ({ principal }: RedisSession): boolean =>
@@ -170,7 +173,7 @@ const SECTIONS: Readonly<Record<string, (session: RedisSession, counts: KeyCount
   Keyspace: keyspace,
 }
 
-/** Fields as INFO and CLUSTER INFO show them. */
+/** Formats fields for INFO and CLUSTER INFO. */
 export const linesOf = (fields: Fields): string =>
   Object.entries(fields)
     .map(([name, value]) => `${name}:${value}\r\n`)
@@ -191,7 +194,10 @@ export function informationOf(
   return shown.map(([title, fields]) => `# ${title}\r\n${linesOf(fields(session, counts))}`).join('\r\n')
 }
 
-/** Counts the keys before it answers, if this server's replicas do not know their number. Null: they do. */
+/**
+ * Answers INFO after counting the keys, if this server's replicas do not know their number. Returns null if
+ * no counting is needed.
+ */
 export function informLater(session: RedisSession, wanted: readonly string[]): Promise<Answer> | null {
   if (!isWanted('Keyspace', wanted) || !mayCount(session) || totalHere(session) !== null) return null
   const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')

@@ -1,4 +1,4 @@
-/** Commands on keys, whatever they hold, and on their time to live. */
+/** Commands on keys of any type, and on their time to live. */
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
@@ -29,7 +29,7 @@ const count = (name: string): Command => ({
     reply.integer(keysFrom(args, 1).filter((key) => space.item(key) !== null).length),
 })
 
-/** Makes TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
+/** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
 const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): Command => ({
   ...READ,
   name,
@@ -43,7 +43,9 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
   },
 })
 
-/** Reads the options of EXPIRE. @returns whether they allow to replace one time of expiry by another. */
+/**
+ * Parses the options of EXPIRE. @returns a function that tells whether one expiry time may replace another.
+ */
 function conditionIn(args: Args): (now: number, next: number) => boolean {
   const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
   for (const option of args.texts(3))
@@ -134,7 +136,7 @@ const object: Run = (space, args, reply) => {
   else reply.integer(subcommand === 'REFCOUNT' ? 1 : 0)
 }
 
-/** Memory that a key needs besides its name and value; an estimate. */
+/** The estimated memory overhead of a key, in addition to its name and value. */
 const OVERHEAD_BYTES = 64
 
 const memory: Run = (space, args, reply) => {

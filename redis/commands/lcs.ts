@@ -5,9 +5,9 @@ import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 
-/** Limits the product of both lengths, and so the time for which all other clients wait: some 10 ms. */
+/** Limits the product of the two lengths, so that other clients wait for about 10 ms at most. */
 const CELLS_MAX = 4 * 1024 * 1024
-/** Cells that are filled in the time that it takes to find an item. */
+/** The number of table cells that can be computed in the time of one key lookup. */
 const CELLS_PER_LOOKUP = 50
 const EMPTY = new Uint8Array(0)
 

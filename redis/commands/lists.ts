@@ -1,4 +1,4 @@
-/** Commands on lists. None of them waits for an item. */
+/** Commands on lists. None of them blocks to wait for an item. */
 import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
 import {
@@ -26,7 +26,7 @@ const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
 const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'list')
 
-/** Makes LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
+/** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   ...ADD,
   name,
@@ -42,7 +42,7 @@ const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   },
 })
 
-/** Makes LPOP and RPOP: key [count]. */
+/** Implements LPOP and RPOP: key [count]. */
 const popping = (name: string, end: End): Command => ({
   ...LIST,
   name,
@@ -64,7 +64,7 @@ const popping = (name: string, end: End): Command => ({
 /** Turns an index that may count from the end into one that counts from the beginning. */
 const fromStart = (index: number, list: Collection): number => (index < 0 ? list.size + index : index)
 
-/** The indices between two arguments: `to` is not included. */
+/** Converts the start and stop arguments to a range of indices. `to` is exclusive. */
 function indicesAt(args: Args, list: Collection): { readonly from: number; readonly to: number } {
   const from = Math.max(0, fromStart(integer(args, 2), list))
   const to = Math.min(list.size, fromStart(integer(args, 3), list) + 1)
@@ -129,9 +129,9 @@ const insert: Run = (space, args, reply) => {
 interface Search {
   /** Whether to begin at the end. */
   readonly isReverse: boolean
-  /** Most indices to return; 0: all. */
+  /** The maximum number of indices to return. 0 means all. */
   readonly count: number
-  /** Most items to look at; 0: all. */
+  /** The maximum number of items to examine. 0 means all. */
   readonly itemsMax?: number
 }
 

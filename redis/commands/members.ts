@@ -8,17 +8,17 @@ import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 
-/** The form in which a type shows a member besides its name. */
+/** Describes how a collection type returns the values of its members. */
 export interface Look {
   readonly type: CollectionType
   /** The option that asks for the values of random members. The members of a set have only names. */
   readonly option?: string
   readonly show?: (value: Uint8Array, reply: ReplyWriter) => void
-  /** Turns the value of a member into the string that a scan shows. */
+  /** Converts the value of a member to the string that a scan returns. */
   readonly bytes?: (value: Uint8Array) => Uint8Array
 }
 
-/** Reads a number that is 0 or greater. @throws {ReplyError} this is none. */
+/** Parses a non-negative integer argument. @throws {ReplyError} the argument is not such an integer. */
 export function countAt(
   args: Args,
   index: number,
@@ -29,19 +29,19 @@ export function countAt(
   return Number(count)
 }
 
-/** Makes HLEN, LLEN, SCARD or ZCARD. */
+/** Implements HLEN, LLEN, SCARD or ZCARD. */
 export const size =
   (type: CollectionType): Run =>
   (space, args, reply) =>
     reply.integer(collectionAt(space, keyAt(args, 1), type)?.size ?? 0)
 
-/** Makes HEXISTS or SISMEMBER. */
+/** Implements HEXISTS or SISMEMBER. */
 export const has =
   (type: CollectionType): Run =>
   (space, args, reply) =>
     reply.integer(collectionAt(space, keyAt(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
-/** Makes HDEL, SREM or ZREM. `drop` deletes one member, and returns whether it was there. */
+/** Implements HDEL, SREM or ZREM. `drop` deletes one member, and returns whether it was there. */
 export const remove =
   (type: CollectionType, drop = (from: Collection, name: string) => from.delete(name)): Run =>
   (space, args, reply) => {
@@ -51,12 +51,12 @@ export const remove =
     reply.integer(count)
   }
 
-/** How many members may be drawn with repetition, where Redis has no bound. */
+/** The maximum number of random members when repetitions are allowed. Redis has no such limit. */
 const REPEATED_MAX = 10_000
 
 /**
- * Makes HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. A negative count may show a member
- * several times.
+ * Implements HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. With a negative count, a member
+ * may be returned several times.
  */
 export const pick =
   ({ type, option, show }: Look): Run =>
@@ -71,7 +71,7 @@ export const pick =
     if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
       throw new ReplyError('ERR value is out of range')
     const picked = draw(Math.abs(count), count < 0)
-    // A member that is drawn again and again was read only once.
+    // A repeated member was read only once, so count the cost of each repetition here.
     if (count < 0)
       for (const { name, value } of picked) space.spendOnItem(name.length + (withValues ? value.length : 0))
     const isNested = withValues && reply.protocol === 3
@@ -84,10 +84,13 @@ export const pick =
   }
 
 const COUNT = 10
-/** A scan returns fewer members than it is asked for if they are as large as this together. */
+/** A scan returns fewer members than requested once their total size reaches this limit. */
 const SCANNED_BYTES = 1024 * 1024
 
-/** Makes HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. A cursor is the next member's place. */
+/**
+ * Implements HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. The cursor is the position of the
+ * next member.
+ */
 export const scan =
   ({ type, bytes }: Look): Run =>
   (space, args, reply) => {
@@ -107,7 +110,7 @@ export const scan =
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
     for (const { name, value, position } of collection?.members(Number(cursor)) ?? []) {
-      // Members of one place are shown together, because the cursor cannot tell them apart.
+      // Members with the same position are returned together, because the cursor cannot distinguish them.
       if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
         next = position
         break

@@ -1,4 +1,4 @@
-/** Commands on all keys that a connection finds at its port (keyspace.ts). */
+/** Commands on all keys that are visible at a connection's port (keyspace.ts). */
 import type { Scanned } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
 import { rootOf } from '../../protocol/collections.ts'
@@ -31,7 +31,10 @@ import { LIMITS } from '../settings.ts'
 const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50
 const COUNT = 10
-/** The anchor of a cursor is nearly always close to where this server was, so it is sought in short pages. */
+/**
+ * The page size when searching for a cursor's anchor key. The anchor is nearly always close to the last
+ * position that this server remembers.
+ */
 const NEAR_KEYS = 64
 /** Longest reply of KEYS. */
 const KEYS_BYTES_MAX = LIMITS.outputBytesMax / 2
@@ -50,7 +53,7 @@ async function firstOf(scan: AsyncIterable<Scanned>, count: number): Promise<Fou
 
 async function keys(session: RedisSession, args: Args): Promise<Answer> {
   const pattern = patternAt(args, 1)
-  // The reply is written bit by bit, because a million keys are too many for one piece.
+  // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
   let [count, bytes] = [0, 0]
   for await (const { key } of databaseKeys(session, {
@@ -91,7 +94,10 @@ function scanOptions(args: Args): ScanOptions {
   return { pattern, count, type }
 }
 
-/** Looks for the key that an anchor stands for. @returns the position before it; null if it was deleted. */
+/**
+ * Searches for the key whose hash is the cursor's anchor. @returns the position before that key, or null if
+ * the key was deleted.
+ */
 async function findAnchor(
   session: RedisSession,
   start: ScanPosition,
@@ -110,8 +116,8 @@ async function findAnchor(
 }
 
 /**
- * Finds the position at which a scan goes on. The scan begins again if the next key was deleted and another
- * server gave the last answer. It then shows keys twice, which SCAN may do, and leaves none out.
+ * Finds the position at which a scan continues. If another server answered the last page and the next key has
+ * been deleted, the scan restarts. It then returns some keys twice, which SCAN allows, but misses none.
  */
 async function positionOf(session: RedisSession, cursor: string, cursors: Cursors): Promise<ScanPosition> {
   const shown = shownSlots(session)
@@ -223,7 +229,7 @@ async function flush(session: RedisSession, args: Args): Promise<Answer> {
 const isMoved = (error: unknown): boolean =>
   error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
 
-/** @throws {StoreError} the first failure. No deletion is under way then. */
+/** @throws {StoreError} a deletion failed. No other deletion is in flight then. */
 async function deleteKeys({ listener: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
@@ -257,7 +263,7 @@ export const SCAN_COMMANDS: readonly SessionCommand[] = [
     flags: ['readonly', 'fast'],
     group: 'server',
     summary: 'Counts the keys.',
-    // In a transaction it cannot wait for other servers, as a proxy would have to.
+    // A proxy refuses this command in a transaction, where it cannot wait for other servers.
     isQueued: ({ proxies }) => !proxies,
     serve: (session, _, reply, mayWait) =>
       mayWait ? countKeys(session) : countInTransaction(session, reply),

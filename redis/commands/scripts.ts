@@ -1,4 +1,4 @@
-/** Scripts in Lua. The head runs them in one piece, and the chain keeps what they have changed. */
+/** Lua scripts. The head runs a script atomically, and the chain replicates the resulting changes. */
 
 import { ownerOf, type Principal } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
@@ -21,7 +21,7 @@ import { container, refusing, type Subcommands } from './container.ts'
 /** Finds the command that a request names; null if there is none. */
 type Find = (args: Args) => Command | null
 
-/** The replies to the commands of the script that runs. */
+/** The buffer for the replies to the commands that the running script calls. */
 const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
 
 /** The keys that a script was given. @throws {ReplyError} their number is wrong. */
@@ -35,7 +35,7 @@ function keysGiven(args: Args): Key[] {
 /** Leaves out empty KEYS, which the store cannot have. django-cacheops passes an empty prefix there. */
 const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
 
-/** Makes an EVAL of a call by hash, because the head of the chain may not know the script. */
+/** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
 function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
   if (source === undefined) return null
   const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
@@ -72,8 +72,8 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
 }
 
 /**
- * Whether a user may run a command; null if there is no such command. If no Redis listener asks, the user is
- * not known here, and may do what scripts can do with their keys.
+ * Returns whether a user may run a command, or null if there is no such command. If the program did not come
+ * from a Redis listener, the user is unknown, and may run every command that scripts can use on their keys.
  */
 function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
   if (command === null) return null
@@ -81,7 +81,7 @@ function mayRun(user: Principal | null, command: Command | null, args: Args): bo
   try {
     return refusalOf(user, command, args) === null
   } catch (error) {
-    // These arguments do not say where the keys are, so there is no key that the user may not use.
+    // The keys cannot be determined from these arguments, so no key can be forbidden.
     if (error instanceof ReplyError) return true
     throw error
   }
@@ -116,7 +116,7 @@ function evaluation(name: string, find: Find): Command {
       complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (space, args, reply) => {
-      // Only a hash that nobody knows has not been replaced.
+      // A known hash was already replaced by its script, so this hash is unknown.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
       run(space, args, reply, !isReadOnly, find)
     },

@@ -9,7 +9,7 @@ import { REDIS_VERSION } from '../settings.ts'
 import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
 import { asMaster, asReplica, informationOf, informLater } from './information.ts'
 
-/** Each pattern is compared with every setting. */
+/** The maximum number of patterns in one request. Each pattern is compared with every setting. */
 const PATTERNS_MAX = 256
 const NO_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -118,7 +118,7 @@ const BASE = { flags: ['loading', 'stale'], group: 'server' } as const
 const FAST = { flags: ['loading', 'stale', 'fast'], group: 'server', arity: 1 } as const
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server' } as const
 
-/** Refuses a command that waits for an item, so that a library for queues fails when it starts. */
+/** Creates a blocking list command that is always refused, so that a job queue library fails at startup. */
 const blocking = (name: string): SessionCommand => ({
   name,
   arity: -3,
@@ -132,7 +132,7 @@ const blocking = (name: string): SessionCommand => ({
   },
 })
 
-/** Refuses a command for the functions of Redis 7, whatever its arguments are. */
+/** Creates a command for Redis 7 functions, which is always refused. */
 const ofFunctions = (name: string): SessionCommand => ({
   name,
   arity: -1,

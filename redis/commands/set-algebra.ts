@@ -14,14 +14,14 @@ type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
 
 interface Source {
-  /** Null: the key is absent, which means an empty set. */
+  /** Null if the key is absent, which counts as an empty set. */
   readonly members: Collection | null
   readonly weight: number
 }
 
 const sum: Aggregate = (a, b) => orZero(a + b)
 const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.min, MAX: Math.max }
-/** The sum of opposite infinities, and their product with 0, count as 0. */
+/** Replaces NaN by 0. NaN results from adding opposite infinities, or from multiplying an infinity by 0. */
 const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 
 /** A member of a plain set has the score 1. */
@@ -57,7 +57,9 @@ function combine(operation: Operation, sources: readonly Source[], aggregate = s
 
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
 
-/** Reads the keys that follow their number. @throws {ReplyError} the number is wrong. */
+/**
+ * Reads a count of keys at argument `at`, and the keys after it. @throws {ReplyError} the count is invalid.
+ */
 function keysCounted(args: Args, at: number): Key[] {
   const count = integer(args, at)
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
@@ -99,10 +101,10 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
     a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1,
   )
 
-/** The cost of sorting and showing one member of the result. */
+/** The cost of sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
 
-/** Combines the sorted sets whose number stands at `at`. Plain sets are allowed among them. */
+/** Combines sorted sets. The argument at index `at` gives their number. Plain sets are allowed among them. */
 function combineSorted(
   space: Space,
   args: Args,
@@ -119,7 +121,7 @@ function combineSorted(
 
 const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
 
-/** Makes ZUNION, ZINTER or ZDIFF. */
+/** Implements ZUNION, ZINTER or ZDIFF. */
 const sorted = (operation: Operation): Command => ({
   name: `z${operation}`,
   arity: -3,
@@ -134,7 +136,7 @@ const sorted = (operation: Operation): Command => ({
   },
 })
 
-/** Makes ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
+/** Implements ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
 const sortedStore = (operation: Operation): Command => ({
   name: `z${operation}store`,
   arity: -4,
@@ -161,7 +163,7 @@ const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]):
     keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
   )
 
-/** Makes SUNION, SINTER or SDIFF. */
+/** Implements SUNION, SINTER or SDIFF. */
 const plain = (name: string, operation: Operation): Command => ({
   name,
   arity: -2,
@@ -172,7 +174,7 @@ const plain = (name: string, operation: Operation): Command => ({
   run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
 })
 
-/** Makes SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
+/** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
 const plainStore = (operation: Operation): Command => ({
   name: `s${operation}store`,
   arity: -3,

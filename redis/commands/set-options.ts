@@ -63,9 +63,9 @@ export function positiveExpiry(
 }
 
 /**
- * Reads the expiry that an argument asks for. A time from now stays relative, and the head adds it to its own
- * clock; this server's clock only decides what Redis would refuse. A negative time becomes a moment long
- * past.
+ * Parses an expiry argument. A relative time stays relative, and the head adds it to its own clock. This
+ * server's clock is used only to refuse the values that Redis would refuse. A negative time becomes a time
+ * far in the past.
  *
  * @throws {ReplyError} the time has more than 64 bits.
  */

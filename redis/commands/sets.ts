@@ -1,4 +1,4 @@
-/** Commands on sets. `set-algebra.ts` has those on several at once. */
+/** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
 import { syntaxError } from '../reply-error.ts'

@@ -11,7 +11,9 @@ import { showMembers, storeMembers } from './sorted-sets.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 
-/** What the name of a command says about its range. ZRANGE and ZRANGESTORE leave it to their options. */
+/**
+ * The kind of range that a command's name implies. ZRANGE and ZRANGESTORE take it from their options instead.
+ */
 interface Form {
   readonly type?: RangeType
   readonly isReverse?: boolean
@@ -26,7 +28,7 @@ interface Query extends Slice {
 
 const BY: Readonly<Record<string, RangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
-/** Reads the arguments behind the key. @throws {ReplyError} they are wrong. */
+/** Parses the arguments after the key. @throws {ReplyError} they are invalid. */
 function queryIn(args: Args, form: Form): Query {
   let { type, isReverse } = form
   let [withScores, offset, count] = [false, 0, -1]
@@ -75,7 +77,7 @@ const reading = (name: string, form: Omit<Form, 'source'> = {}): Command => ({
   summary: 'Reads a range of members.',
   run: (space, args, reply) => {
     const { query, found } = membersOf(space, args, { ...form, source: 1 })
-    if (query.withScores) space.spend(found.length) // a score takes about as long to print as to find
+    if (query.withScores) space.spend(found.length) // formatting a score takes about as long as finding it
     showMembers(found, reply, query)
   },
 })

@@ -63,7 +63,7 @@ function scoreIn(text: string): number {
   return score
 }
 
-/** The score that an addition gives a member; null: the options forbid it. */
+/** Returns a member's new score after ZADD, or null if the options forbid the change. */
 function scoreAfter(old: number | null, score: number, options: ReadonlySet<Option>): number | null {
   if (options.has(old === null ? 'XX' : 'NX')) return null
   if (old === null) return score
@@ -72,7 +72,7 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
   return (options.has('GT') && next <= old) || (options.has('LT') && next >= old) ? null : next
 }
 
-/** Makes ZADD and, with INCR as a given option, ZINCRBY. */
+/** Implements ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
   (...given: readonly Option[]): Run =>
   (space, args, reply) => {
@@ -117,7 +117,7 @@ const rank = (isReverse: boolean): Steps =>
     reply.integer(isReverse ? zset.size - 1 - before : before)
   }
 
-/** Makes ZPOPMIN and ZPOPMAX: key [count]. */
+/** Implements ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
   (isReverse: boolean): Run =>
   (space, args, reply) => {
@@ -131,7 +131,7 @@ const pop =
     showMembers(popped, reply, { withScores: true }, hasCount && reply.protocol === 3)
   }
 
-/** Makes a sorted set of members, in place of what the key holds. */
+/** Stores the members as a sorted set, replacing the key's current value. */
 export function storeMembers(space: Space, key: Key, members: readonly Scored[]): void {
   space.delete(key)
   if (members.length === 0) return

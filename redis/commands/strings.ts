@@ -41,7 +41,7 @@ const set: Run = (space, args, reply) => {
   else reply.null()
 }
 
-/** Makes SETEX and PSETEX. */
+/** Implements SETEX and PSETEX. */
 const setWithTime = (name: string, unitMs: number): Command => ({
   ...WRITE,
   name,
@@ -91,7 +91,7 @@ const append: Run = (space, args, reply) => {
   reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
 }
 
-/** Writes a part into a value, which grows if it has to. @returns the new length. */
+/** Overwrites a part of a value, and extends the value if necessary. @returns the new length. */
 function overwrite(space: Space, key: Key, before: Uint8Array, offset: number, part: Uint8Array): number {
   if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG)
   const value = new Uint8Array(Math.max(before.length, offset + part.length))

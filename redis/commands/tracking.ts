@@ -8,7 +8,7 @@ import type { Args } from '../request-reader.ts'
 import type { RedisSession, Serve } from '../session.ts'
 import type { Subcommands } from './container.ts'
 
-/** Each new prefix of a connection is compared with all others. */
+/** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */
 const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
@@ -86,7 +86,10 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
   reply.ok()
 }
 
-/** Lets CLIENT TRACKING ON wait for the feed, so that the client need not forget its first reads. */
+/**
+ * Makes CLIENT TRACKING ON wait until the change feed has started, so that the client's first reads need not
+ * be invalidated.
+ */
 const track: Serve = (session, args, reply, mayWait) => {
   const begun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
   if (begun === null) return setTracking(session, args, reply)
@@ -109,7 +112,9 @@ const setCaching: Serve = (session, args, reply) => {
   reply.ok()
 }
 
-/** The connection that is told: -1 without tracking, 0 if it is this one. */
+/**
+ * Returns the id of the connection that receives invalidations: -1 without tracking, 0 for this connection.
+ */
 export const redirectOf = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 

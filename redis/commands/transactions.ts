@@ -14,7 +14,7 @@ import { isTracked } from '../tracking.ts'
 const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
-/** Reads the version of each key at a replica; 0: the key is absent. Only `watch` sees this reply. */
+/** Reads the version of each key at a replica, or 0 for an absent key. This reply is internal to `watch`. */
 const readVersions: Run = (space, args, reply) =>
   reply.simple(
     keysFrom(args, 1)
@@ -26,7 +26,7 @@ function watch(session: RedisSession, args: Args): void {
   const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
   const keys = keysFrom(args, 1)
-  // EXEC has to compare all watched keys in one command.
+  // Limit the total size of the watched keys, because EXEC has to send all of them in one command.
   const fresh = keys.filter((key) => !multi.watched.has(key))
   if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
@@ -71,7 +71,7 @@ function exec(session: RedisSession): void {
 const mayBeginTracking = ({ command, args }: Request): boolean =>
   ['client|tracking', 'client|caching'].includes(fullName(command, args))
 
-/** Writes the reply of EXEC. Commands that concern the connection or the server are only carried out now. */
+/** Writes the reply of EXEC. Commands that concern the connection or the server are only executed now. */
 function showAll(
   session: RedisSession,
   calls: readonly Request<SessionCommand>[],

@@ -1,4 +1,7 @@
-/** Lua's own functions, as far as scripts get others than those of Lua: they change nothing that remains. */
+/**
+ * Replacements for Lua's base functions. Unlike the originals, they cannot change state that outlives a
+ * script.
+ */
 import { toNumber, withInts } from './integers.ts'
 import { type Library, original } from './library.ts'
 import { ALL_RESULTS, GLOBALS, type Machine, REGISTRY, TYPE } from './machine.ts'
@@ -55,7 +58,7 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
   }
 }
 
-/** The loop itself calls the `next` of Lua, which is faster, unless the table is a library. */
+/** Implements `pairs`. Except for sealed library tables, it returns Lua's own `next`, which is faster. */
 function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
@@ -73,7 +76,7 @@ function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
   }
 }
 
-/** Makes `ipairs`. The function that it returns takes an integer, which a script can choose. */
+/** Implements `ipairs`. Its iterator function takes an integer, which a script can pass freely. */
 function indexedPairs(lua: Machine): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'ipairs')
@@ -92,7 +95,9 @@ function indexedPairs(lua: Machine): LuaFunction {
   }
 }
 
-/** Makes `math.frexp`. For infinity and NaN, this Lua would return what an earlier call left in memory. */
+/**
+ * Implements `math.frexp`. For infinity and NaN, the original would return stale memory from an earlier call.
+ */
 const fractionAndExponent =
   ({ api }: Machine, ofLua: LuaFunction): LuaFunction =>
   (thread) => {
@@ -103,7 +108,10 @@ const fractionAndExponent =
     return results
   }
 
-/** Libraries show no metatable. That of all strings is shown as a copy, which nobody else has. */
+/**
+ * Implements `getmetatable`. It returns nil for libraries, and a fresh copy of the shared metatable for
+ * strings.
+ */
 function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): LuaFunction {
   const { api } = lua
   return (thread) => {
@@ -119,7 +127,7 @@ function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): L
   }
 }
 
-/** Calls a function and returns its error, if there is one. Of an error of Redis, it returns the text. */
+/** Implements `pcall`. For a Redis error, it returns the error's text. */
 function protectedCall(lua: Machine, thread: number): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
@@ -152,7 +160,7 @@ function compile(lua: Machine, thread: number, source: string, name: string): nu
   return 2
 }
 
-/** Compiles the pieces of text that a function returns until it returns none. */
+/** Implements `load`: calls a function until it returns no more text, and compiles the concatenated text. */
 function load(lua: Machine, thread: number): number {
   const { api } = lua
   api.luaL_checktype(thread, 1, TYPE.function)
@@ -174,7 +182,7 @@ function load(lua: Machine, thread: number): number {
   return compile(lua, thread, source, name)
 }
 
-/** The collector works by itself, and its settings are the same for all scripts. */
+/** Implements `collectgarbage`. Collection is automatic, and scripts cannot change its shared settings. */
 function collectGarbage(lua: Machine, thread: number): number {
   const { api } = lua
   const chosen = api.lua_gettop(thread) === 0 ? 'collect' : lua.argumentText(thread, 1)

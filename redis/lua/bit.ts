@@ -54,7 +54,8 @@ export function bitLibrary(lua: Machine): Library {
 }
 
 /**
- * The library adds this to a number. What then stands in the last 32 bits is the integer, rounded to even.
+ * Adding this to a double leaves the rounded integer (ties to even) in its lowest 32 bits, as in the C
+ * library.
  */
 const MAGIC = 2 ** 52 + 2 ** 51
 const number = new Float64Array(1)

@@ -1,4 +1,4 @@
-/** The library `cjson`: values of Lua as JSON, and back. */
+/** The library `cjson`, which converts between Lua values and JSON. */
 
 import { printNumber } from '../numbers.ts'
 import { castToInt, intArgument } from './integers.ts'
@@ -10,7 +10,10 @@ import type { LuaFunction } from './web-assembly.ts'
 const INT_MAX = 2 ** 31 - 1
 const SWITCH = ['off', 'on']
 
-/** What scripts can choose. It holds for one script; Redis would keep it for all others, too. */
+/**
+ * The settings that a script can change. They apply to that script only, whereas Redis keeps them for later
+ * scripts.
+ */
 interface JsonSettings {
   /** Whether a table with few elements and large indices becomes an object, instead of an error. */
   sparseAsObject: number
@@ -103,7 +106,7 @@ interface IntegerSetting {
   readonly greatest: number
 }
 
-/** Changes a setting if there is such an argument, and pushes what holds now. */
+/** Changes a setting if the argument is given, and pushes the current value. */
 function setInteger(
   lua: Machine,
   thread: number,
@@ -152,7 +155,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\r': '\\r',
 }
 const ESCAPED = /["\\/\0-\x1f\x7f]/g
-/** Nothing interrupts the search for all matches in a text. */
+/** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
 const ESCAPED_AT_ONCE = 16 * 1024
 const escaped = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
@@ -221,7 +224,9 @@ class JsonWriter {
     return items === '' ? item : `${items},${item}`
   }
 
-  /** Finds the largest index of the table on top of the stack. @returns -1: it has other keys, too. */
+  /**
+   * Finds the largest index of the table on top of the stack. @returns -1 if the table has non-index keys.
+   */
   #arrayLength(): number {
     const { api } = this.#lua
     const thread = this.#thread

@@ -1,9 +1,9 @@
-/** The library `cmsgpack`: values of Lua as MessagePack, and back. */
+/** The library `cmsgpack`, which converts between Lua values and MessagePack. */
 import { longArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
 
-/** Tables that are nested more deeply become nil, so that a table which contains itself has an end. */
+/** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
 
 export const messagePackLibrary = (lua: Machine): Library => ({
@@ -31,7 +31,7 @@ function pack(lua: Machine, thread: number): number {
   return 1
 }
 
-/** Writes a byte that says the type, and an integer with the highest byte first. */
+/** Writes a type byte, followed by a big-endian integer. */
 function integer(type: number, bytes: number, value: number | bigint): string {
   const hex = BigInt.asUintN(8 * bytes, BigInt(value)).toString(16)
   return Buffer.from(type.toString(16) + hex.padStart(2 * bytes, '0'), 'hex').toString('latin1')
@@ -141,7 +141,7 @@ function unpack(lua: Machine, thread: number, limit: number, offset: number): nu
   const { api } = lua
   const start = lua.argument(thread, 1)
   const length = lua.stringLength
-  // Redis names the length where it means the limit, and prints 32 bits of the offset.
+  // Imitate Redis's message: it prints the length instead of the limit, and only 32 bits of the offset.
   if (offset < 0 || limit < 0)
     return lua.fail(thread, `Invalid request to unpack with offset of ${offset | 0} and limit of ${length}.`)
   if (offset > length)
@@ -175,7 +175,7 @@ class Unpacker {
     return this.#end - this.#at
   }
 
-  /** Goes behind so many bytes. @returns where they begin. */
+  /** Consumes `bytes` bytes. @returns the position of the first one. */
   #take(bytes: number): number {
     if (bytes > this.left) this.#lua.fail(this.#thread, 'Missing bytes in input.')
     this.#at += bytes
@@ -214,7 +214,7 @@ class Unpacker {
   #number(type: number): number {
     if (type === 0xca) return this.#lua.buffer.readFloatBE(this.#take(4))
     if (type === 0xcb) return this.#lua.buffer.readDoubleBE(this.#take(8))
-    // Redis reads both as signed.
+    // Redis reads both uint64 and int64 as signed.
     if (type === 0xcf || type === 0xd3) return Number(this.#lua.buffer.readBigInt64BE(this.#take(8)))
     return type < 0xd0 ? this.#unsigned(WIDTHS[type - 0xcc] ?? 1) : this.#signed(WIDTHS[type - 0xd0] ?? 1)
   }

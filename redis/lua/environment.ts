@@ -1,4 +1,4 @@
-/** A Lua in which scripts run one after the other. None of them leaves anything behind for the next. */
+/** A Lua instance that runs scripts one after another. No script can leave state behind for the next. */
 
 import type { ReplyWriter } from '../reply-writer.ts'
 import { sha1 } from '../sha1.ts'
@@ -17,7 +17,7 @@ import { positionFunctions, stringLibrary } from './string-library.ts'
 import { structLibrary } from './struct.ts'
 import { ScriptStopped } from './time-budget.ts'
 
-/** What stays on the stack of the main thread between scripts. */
+/** The stack indexes of the values that stay on the main thread's stack between scripts. */
 const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
 const KEPT = SEALED_GLOBALS
 
@@ -27,11 +27,11 @@ const NOT_ENOUGH_MEMORY = 4
 
 export interface EnvironmentOptions {
   readonly memoryBytesMax: number
-  /** Makes further libraries, for tests. */
+  /** Creates additional libraries, for tests. */
   readonly moreLibraries?: (lua: Machine) => Readonly<Record<string, Library>>
 }
 
-/** The libraries that compute in JavaScript. */
+/** The libraries that are implemented in JavaScript. */
 const ownLibraries = (lua: Machine): Readonly<Record<string, Library>> => ({
   string: stringLibrary(lua),
   bit: bitLibrary(lua),
@@ -45,7 +45,7 @@ export class Environment {
   readonly #redis: RedisLibrary
   readonly #replies: LuaToReply
   readonly #debugAt: number
-  /** Where the error happened that has ended the script, as Redis writes it. */
+  /** The location of the error that ended the script, in Redis's format. */
   #location = ''
 
   constructor({ memoryBytesMax, moreLibraries }: EnvironmentOptions) {
@@ -120,10 +120,7 @@ export class Environment {
     api.lua_rawset(main, REAL_GLOBALS)
   }
 
-  /**
-   * Lua calls this where an error happens that nobody catches. It turns the error into `{err = 'CODE
-   * text'}`.
-   */
+  /** The error handler for uncaught Lua errors. It converts the error to `{err = 'CODE text'}`. */
   #onError(thread: number): number {
     const { lua } = this
     const { api } = lua
@@ -141,7 +138,7 @@ export class Environment {
     return this.lua.typeName(thread, 1)
   }
 
-  /** Finds the line with the error. For a function of C, that is the line that has called it. */
+  /** Finds the line of the error. For an error in a C function, that is the line of the call. */
   #findLocation(thread: number): string {
     const { api } = this.lua
     const what = this.lua.name('Sl')

@@ -1,7 +1,7 @@
 /**
- * The integers of C, as wide as they are in Redis on x86-64. There `int` has 32 bits, while `long`, `size_t`
- * and Lua's own integer have 64. In WebAssembly they all have 32. So no function of Lua's library may turn a
- * script's number into an integer by itself: its arguments are converted here first.
+ * Emulates the C integer types of Redis on x86-64, where `int` has 32 bits, and `long`, `size_t` and Lua's
+ * integer have 64. In WebAssembly they all have 32. So the arguments of Lua's library functions are converted
+ * here first, and the functions never convert a script's number themselves.
  */
 import { interruptible } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'
@@ -10,10 +10,10 @@ import type { LuaFunction } from './web-assembly.ts'
 const INT_MIN = -(2 ** 31)
 const LONG_MIN = -(2 ** 63)
 const UNSIGNED_LONG_MAX = 2n ** 64n - 1n
-/** Every string is shorter than this, so a position beyond it means the same as this one. */
+/** Every string is shorter than this, so larger positions can be clamped to it. */
 const POSITION_MAX = 2 ** 30
 
-/** Casts to `int`. The processor turns what does not fit into the least integer. */
+/** Casts to `int`. As on x86-64, a number that does not fit becomes the smallest integer. */
 export const castToInt = (number: number): number => (Math.abs(number) < 2 ** 31 ? number | 0 : INT_MIN)
 
 /** Casts to `long`, with the result as a number. */
@@ -37,11 +37,11 @@ export function longArgument(lua: Machine, thread: number, index: number, usual?
 export const intArgument = (lua: Machine, thread: number, index: number, usual?: number): number =>
   longArgument(lua, thread, index, usual) | 0
 
-/** Makes a function of Lua read these arguments as `int`. Without any index, it reads all of them so. */
+/** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
 export const withInts = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   converting(lua, func, indexes, (long) => long | 0)
 
-/** Makes a function of Lua read these arguments as positions in a string, which have 64 bits. */
+/** Wraps a Lua function so that it reads the given arguments as 64-bit positions in a string. */
 export const withPositions = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   converting(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
 
@@ -55,7 +55,7 @@ function converting(
     const count = indexes.length === 0 ? api.lua_gettop(thread) : indexes.length
     for (let i = 0; i < count; i++) {
       const index = indexes[i] ?? i + 1
-      // Any other value counts as 0 here, so it stays as it is for the function to refuse.
+      // A value that is not a number reads as 0 here. It is left unchanged, so that the function refuses it.
       const number = api.lua_tonumber(thread, index)
       if (Math.abs(number) < POSITION_MAX) continue
       api.lua_pushnumber(thread, convert(truncated(number)))
@@ -67,7 +67,7 @@ function converting(
 
 const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
 
-/** Makes `tonumber`, which reads a text in another base than 10 as `strtoul` does. */
+/** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
 export function toNumber(lua: Machine, ofLua: LuaFunction): LuaFunction {
   const decimal = withInts(lua, ofLua, 2)
   const other = interruptible(lua, (thread) => {
@@ -84,7 +84,10 @@ export function toNumber(lua: Machine, ofLua: LuaFunction): LuaFunction {
   return (thread) => (intArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
 }
 
-/** Reads digits. Of a number that is far too great, it reads only the beginning. Null: one is no digit. */
+/**
+ * Parses digits in the given base, or returns null if a character is not a digit. It reads at most 65
+ * significant digits, which already overflow 64 bits.
+ */
 function unsignedOf(digits: string, base: number): bigint | null {
   const last = (base - 1).toString(base)
   if (!new RegExp(base > 10 ? `^[0-9a-${last}]+$` : `^[0-${last}]+$`, 'i').test(digits)) return null

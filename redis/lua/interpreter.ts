@@ -10,17 +10,20 @@ import { LuaPanic } from './web-assembly.ts'
 const MIB = 1024 * 1024
 
 const MEMORY_BYTES_MAX = 64 * MIB
-/** Memory of Lua never shrinks. After a script that needed more than this, a new Lua takes its place. */
+/**
+ * A Lua instance's memory never shrinks. So the instance is replaced after a script that needed more than
+ * this.
+ */
 const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 
-/** Texts of the scripts that stay compiled. The least recently used ones are forgotten. */
+/** The total source size of the cached compiled scripts. The least recently used ones are evicted. */
 const SOURCE_BYTES_MAX = 2 * MIB
 /** Even a short script needs some memory. */
 const BYTES_PER_SCRIPT = 1024
 
 /**
  * One interpreter serves all clients. The first script of a process takes about 30 ms longer, because Lua
- * itself is compiled then. Whoever cannot wait calls `load` with any script before.
+ * itself is compiled then. To avoid that delay, call `load` with any script in advance.
  */
 export class Interpreter {
   readonly #options: EnvironmentOptions
@@ -35,20 +38,19 @@ export class Interpreter {
   }
 
   /**
-   * Compiles a script, or finds it compiled.
+   * Compiles a script, unless it is already in the cache.
    *
-   * @throws {ReplyError} it does not compile; the text is that of Redis.
+   * @throws {ReplyError} the script does not compile. The message is that of Redis.
    */
   load(source: string, budget: TimeBudget): void {
     this.#guarded(budget, (environment) => this.#compiled(environment, source))
   }
 
   /**
-   * Runs a script and writes its reply.
+   * Runs a script and writes its reply. Exceptions from `call` propagate to the caller.
    *
    * @throws {ScriptStopped} the script has used up its time or its memory.
-   * @throws {ReplyError} the script has failed; the text is that of Redis. What `call` throws reaches the
-   * caller.
+   * @throws {ReplyError} the script has failed. The message is that of Redis.
    */
   run(script: ScriptCall, call: CallRedis, reply: ReplyWriter, budget: TimeBudget): void {
     const start = reply.length
@@ -64,7 +66,10 @@ export class Interpreter {
     if (error !== null) throw new ReplyError(error)
   }
 
-  /** An exception that passes through Lua leaves it unusable, so the next script gets a new one. */
+  /**
+   * An exception that passes through Lua leaves the instance unusable, so the next script gets a new
+   * instance.
+   */
   #guarded<T>(budget: TimeBudget, action: (environment: Environment) => T): T {
     this.#environment ??= new Environment(this.#options)
     const environment = this.#environment
@@ -120,7 +125,10 @@ export class Interpreter {
   }
 }
 
-/** Lua gives up without memory, and V8 throws the others when functions are nested too deeply. */
+/**
+ * Translates an exception. Lua panics when it is out of memory, and V8 throws the other errors on a stack
+ * overflow.
+ */
 function whyStopped(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptStopped('ERR not enough memory')
   const isNested = thrown instanceof RangeError && thrown.message.includes('call stack')

@@ -1,7 +1,7 @@
-/** Reads JSON and pushes it as a value of Lua. The errors are those of Redis. */
+/** Parses JSON and pushes the result as a Lua value. The error messages are those of Redis. */
 import type { Machine } from './machine.ts'
 
-/** Tokens, and the names that errors give them. */
+/** Single-character tokens, and their names in error messages. */
 const SINGLE: Readonly<Record<string, string>> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
@@ -14,7 +14,7 @@ const WORDS: Readonly<Record<string, string>> = { true: 'T_BOOLEAN', false: 'T_B
 
 const WHITESPACE = /[ \t\n\r]*/y
 const WORD = /true|false|null/y
-/** What C reads as a number; JSON itself has fewer. */
+/** Matches what C parses as a number, which is more than JSON allows. */
 const NUMBER = /([+-]?)(0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy
 const STRICT_NUMBER = /-?(?:0(?![0-9x])|[1-9])/iy
 const PLAIN = /[^"\\\0]*/y
@@ -72,7 +72,7 @@ export class JsonReader {
     return this.#lua.fail(this.#thread, message)
   }
 
-  /** Matches at the present position, and goes behind the match. */
+  /** Matches a pattern at the current position, and advances past the match. */
   #take(pattern: RegExp): RegExpExecArray | null {
     pattern.lastIndex = this.#at
     const match = pattern.exec(this.#text)
@@ -80,7 +80,7 @@ export class JsonReader {
     return match
   }
 
-  /** Reads the next token. One that is wrong has the reason as its name. */
+  /** Reads the next token. For an invalid token, the token's name is the error message. */
   #next(): void {
     this.#take(WHITESPACE)
     this.#start = this.#at
@@ -215,13 +215,13 @@ export class JsonReader {
     this.#depth--
   }
 
-  /** Reads a comma and the token behind it, or the end of the object or array. */
+  /** Reads a comma and the token after it, or the end of the object or array. */
   #separator(end: string, expected: string): void {
     this.#next()
     if (this.#token === end) return
     this.#require('T_COMMA', expected)
     this.#next()
-    // An end behind a comma is no value.
+    // A trailing comma is an error.
     if (this.#token === end) this.#expected(end === 'T_OBJ_END' ? 'object key string' : 'value')
   }
 }

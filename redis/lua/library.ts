@@ -2,7 +2,7 @@
 import { GLOBALS, type Machine, TYPE } from './machine.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
-/** What a library contains. Null becomes the pointer that stands for JSON's `null`. */
+/** The entries of a library. Null becomes the pointer that represents JSON's `null`. */
 export type Library = Readonly<Record<string, LuaFunction | string | number | null>>
 
 /**
@@ -27,7 +27,10 @@ export function addLibraries(lua: Machine, libraries: Readonly<Record<string, Li
   }
 }
 
-/** The counter in Lua's own code does not see what JavaScript does, so each call looks at the clock. */
+/**
+ * Wraps a function so that each call checks the time limit. Lua's instruction counter does not cover work in
+ * JavaScript.
+ */
 const timed =
   (lua: Machine, func: LuaFunction): LuaFunction =>
   (thread) => {
@@ -36,9 +39,9 @@ const timed =
   }
 
 /**
- * Lets the timer interrupt a function. It must call neither a script's functions nor a command, so that an
- * interruption hits nothing but this Lua. A call with small arguments does without the timer, which would
- * cost many times what the call costs, and which a busy machine can set off.
+ * Wraps a function so that the timer can interrupt it. The function must not call script code or a Redis
+ * command, so that an interruption can damage only this Lua instance. Calls with small arguments skip the
+ * timer: it would cost many times more than the call, and could fire wrongly on a busy machine.
  */
 export const interruptible =
   (lua: Machine, func: LuaFunction): LuaFunction =>
@@ -65,7 +68,7 @@ function hasSmallArguments(lua: Machine, thread: number): boolean {
   return left >= 0
 }
 
-/** Subtracts the size of a value on the stack from so many bytes. It gives up below zero. */
+/** Subtracts the size of a value on the stack from `bytes`. It stops early once the result is negative. */
 function without(lua: Machine, thread: number, index: number, bytes: number): number {
   const { api } = lua
   const type = api.lua_type(thread, index)
@@ -86,7 +89,7 @@ function without(lua: Machine, thread: number, index: number, bytes: number): nu
   return left
 }
 
-/** Pushes the table of a library, which is made if there is none. */
+/** Pushes the table of a library, and creates the table if it does not exist. */
 function pushLibrary(lua: Machine, name: string): void {
   const { api, main } = lua
   lua.pushText(main, name)
@@ -99,7 +102,7 @@ function pushLibrary(lua: Machine, name: string): void {
   api.lua_rawset(main, GLOBALS)
 }
 
-/** Finds a function that Lua brings with it. */
+/** Returns a function of Lua's standard library. */
 export function original(lua: Machine, library: string, name: string): LuaFunction {
   pushLibrary(lua, library)
   lua.pushText(lua.main, name)

@@ -4,7 +4,7 @@ import { ReplyWriter } from '../reply-writer.ts'
 import { castToLong } from './integers.ts'
 import { type Machine, REGISTRY, TYPE } from './machine.ts'
 
-/** Fields that say how a table is written. */
+/** The table fields that select the type of the reply. */
 const FIELDS = [
   'err',
   'ok',
@@ -18,16 +18,18 @@ const FIELDS = [
 ] as const
 type Field = (typeof FIELDS)[number]
 
-/** Stack that one level of a nested reply needs. */
+/** The number of stack slots that one level of a nested reply needs. */
 const SLOTS = 5
 
 export class LuaToReply {
   readonly #lua: Machine
   readonly #thread: number
-  /** Where the registry of Lua keeps the names of the fields, because it is faster than to write them. */
+  /** The registry references of the field names. Pushing a stored name is faster than creating the string. */
   readonly #names: Readonly<Record<Field, number>>
   #reply = new ReplyWriter(0)
-  /** What `redis.setresp` has chosen for the script. It decides how booleans are written. */
+  /**
+   * The protocol version that the script chose with `redis.setresp`. It determines how booleans are written.
+   */
   #protocol: 2 | 3 = 2
 
   constructor(lua: Machine) {
@@ -83,7 +85,8 @@ export class LuaToReply {
   }
 
   /**
-   * Pushes a field of the table on top of the stack. @returns whether it has this type; if not, it is gone.
+   * Looks up a field of the table on top of the stack. @returns whether the field has this type. Only then
+   * does it stay on the stack.
    */
   #has(field: Field, type: number): boolean {
     const { api } = this.#lua
@@ -101,8 +104,8 @@ export class LuaToReply {
   }
 
   /**
-   * Writes a table such as `{ok = 'text'}`. @returns false: the table is none. Otherwise its field is
-   * pushed.
+   * Writes a typed table such as `{ok = 'text'}`, and leaves its field on the stack. @returns false for any
+   * other table.
    */
   #isTyped(): boolean {
     const { api } = this.#lua

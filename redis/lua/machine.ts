@@ -1,12 +1,12 @@
 /**
- * One Lua with its memory. An exception of JavaScript ends a script that has used up its time. No `pcall` of
- * Lua can catch it, and afterwards this Lua is unusable.
+ * One Lua instance with its memory. A script that has used up its time is ended by a JavaScript exception.
+ * Lua's `pcall` cannot catch that exception, and the instance is unusable afterwards.
  */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { ScriptStopped, type TimeBudget } from './time-budget.ts'
 import { addFunctions, instantiate, type LuaApi, type LuaFunction, type LuaInstance } from './web-assembly.ts'
 
-/** Positions on the stack that name something else. */
+/** Lua's pseudo-indexes, which look like stack positions but refer to other tables. */
 export const REGISTRY = -10_000
 export const GLOBALS = -10_002
 export const upvalue = (index: number) => GLOBALS - index
@@ -21,12 +21,12 @@ export const TYPE = {
   table: 5,
   function: 6,
 } as const
-/** Option of `lua_pcall` and of results: as many as there are. */
+/** `LUA_MULTRET`: tells `lua_pcall` to return all results. */
 export const ALL_RESULTS = -1
 
 /**
- * Longest string that JavaScript takes from a script or makes for it. Nothing interrupts a built-in function
- * of JavaScript, so the size of its input has a bound.
+ * The longest string that JavaScript accepts from a script or creates for it. Built-in JavaScript functions
+ * cannot be interrupted, so their input must be limited.
  */
 const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
 /** Longest error or status; the rest is cut off. */
@@ -40,19 +40,22 @@ const SHORT_BYTES = 64
 
 export class Machine {
   readonly api: LuaApi
-  /** The main thread. Coroutines are threads, too, so functions get the one that calls them. */
+  /**
+   * The main Lua thread. Coroutines are threads too, so each function receives the calling thread as an
+   * argument.
+   */
   readonly main: number
-  /** The whole memory. It is another buffer after the memory has grown. */
+  /** The whole memory of the instance. The buffer is replaced when the memory grows. */
   buffer: Buffer
-  /** Number of scripts so far. What a script has chosen for itself is forgotten when this changes. */
+  /** The number of scripts run so far. Per-script settings are reset when it changes. */
   scripts = 0
-  /** The time that the present script has left; null while this Lua is set up. */
+  /** The remaining time of the current script, or null while this instance is being set up. */
   budget: TimeBudget | null = null
   readonly #instance: LuaInstance
   #words: Uint32Array
   #scratch: number
   #scratchBytes = FIRST_SCRATCH_BYTES
-  /** Where Lua writes the length of a string. */
+  /** The address at which Lua writes the length of a string. */
   readonly #lengthAt: number
   readonly #names = new Map<string, number>()
 
@@ -67,7 +70,7 @@ export class Machine {
     this.buffer = Buffer.from(memory.buffer)
     this.#words = new Uint32Array(memory.buffer)
     this.main = api.luaL_newstate()
-    // The default would print to a file.
+    // The default panic handler would print to a file.
     api.lua_atpanic(this.main, 0)
     this.#scratch = api.malloc(FIRST_SCRATCH_BYTES)
     this.#lengthAt = api.malloc(4)
@@ -95,7 +98,7 @@ export class Machine {
     this.budget?.check()
   }
 
-  /** Is called before JavaScript works on a string. @throws {ScriptStopped} the string is too long. */
+  /** Must be called before JavaScript works on a string. @throws {ScriptStopped} the string is too long. */
   checkSize(bytes: number): void {
     if (bytes <= SHORT_BYTES) return
     if (bytes > TEXT_BYTES_MAX)
@@ -110,12 +113,12 @@ export class Machine {
     return addFunctions(this.#instance.table, functions)
   }
 
-  /** Finds the function of C at this position of the stack. */
+  /** Returns the C function at this stack index. */
   functionAt(thread: number, index: number): LuaFunction {
     return this.#instance.table.get(this.api.lua_tocfunction(thread, index))
   }
 
-  /** Returns the address of a text that ends in a zero byte and stays there. Use it for constants only. */
+  /** Returns the address of a permanent, zero-terminated copy of a text. Use it for constants only. */
   name(text: string): number {
     let at = this.#names.get(text)
     if (at === undefined) {
@@ -126,7 +129,7 @@ export class Machine {
     return at
   }
 
-  /** Makes room for bytes that are handed to Lua at once. */
+  /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
   #room(bytes: number): number {
     if (bytes > this.#scratchBytes) {
       this.api.free(this.#scratch)
@@ -148,7 +151,7 @@ export class Machine {
     this.api.lua_pushlstring(thread, at, length)
   }
 
-  /** Pushes a text so many times over, as one string. */
+  /** Pushes `count` repetitions of a text as one string. */
   pushRepeated(thread: number, text: string, count: number): void {
     const length = text.length * count
     this.checkSize(length)
@@ -158,14 +161,14 @@ export class Machine {
   }
 
   /**
-   * Compiles a text and pushes its function, or an error. Compiled code is refused, because Lua does not
-   * check it.
+   * Compiles source text and pushes the resulting function, or an error. Bytecode is refused, because Lua
+   * does not verify it.
    *
-   * @param name - begins with `@`, or with `=` if errors shall show it as it is.
+   * @param name - the chunk name. It begins with `@`, or with `=` if error messages should show it unchanged.
    * @returns 0 for success.
    */
   compile(thread: number, source: string, name: string): number {
-    // Behind a space, compiled code is text, and no Lua.
+    // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
     const text = source.startsWith(COMPILED) ? ` ${source}` : source
     const at = this.#room(text.length + name.length + 1)
     this.buffer.write(`${text}${name}\0`, at, 'latin1')
@@ -182,14 +185,14 @@ export class Machine {
   }
 
   /**
-   * Finds a string on the stack, or turns a number there into one. The string stays where it is for as long
-   * as Lua can reach it. @returns its address; 0 if there is neither.
+   * Returns the address of a string on the stack, converting a number to a string first. Returns 0 for any
+   * other type. The address stays valid as long as Lua can reach the string.
    */
   string(thread: number, index: number): number {
     return this.api.lua_tolstring(thread, index, this.#lengthAt)
   }
 
-  /** Finds an argument that is a string, and returns its address. Any other is an error of the script. */
+  /** Returns the address of a string argument. For any other type, it raises an error in the script. */
   argument(thread: number, index: number): number {
     return this.api.luaL_checklstring(thread, index, this.#lengthAt)
   }
@@ -221,7 +224,7 @@ export class Machine {
     return this.buffer.toString('latin1', at, at + length)
   }
 
-  /** Reads a text in the memory up to its zero byte. */
+  /** Reads a zero-terminated string from the memory. */
   textAt(at: number): string {
     return this.#read(at, Math.min(this.buffer.indexOf(0, at) - at, LINE_BYTES_MAX))
   }
@@ -236,7 +239,7 @@ export class Machine {
     return this.buffer.readInt32LE(at)
   }
 
-  /** Raises an error of Lua, which begins with the place in the script. */
+  /** Raises a Lua error whose message begins with the location in the script. */
   fail(thread: number, message: string): never {
     this.api.luaL_where(thread, 1)
     this.pushText(thread, message)
@@ -250,7 +253,7 @@ export class Machine {
     throw new Error('lua_error has returned')
   }
 
-  /** Refuses an argument of a function, in the words of Lua's own library. */
+  /** Raises a "bad argument" error, in the format of Lua's own library. */
   refuse(thread: number, argument: number, message: string): never {
     const at = this.#room(message.length + 1)
     this.buffer.write(`${message}\0`, at, 'latin1')

@@ -1,9 +1,10 @@
 /**
- * Adds a counter to a module of WebAssembly, so that its host can stop any computation in it.
+ * Adds a counter to a WebAssembly module, so that its host can stop any computation in it.
  *
- * Code can only run for long by repeating a loop or by calling functions. So each loop and each function
- * begins by counting down. At zero it calls the host, which either throws or returns the next count. This
- * covers Lua's instructions, its compiler, its collector and its library alike, and knows none of them.
+ * Code can run for a long time only by looping or by calling functions. So each loop iteration and each
+ * function call first decrements the counter. At zero it calls the host, which either throws or returns the
+ * next count. This covers Lua's interpreter, compiler, garbage collector and library, without any knowledge
+ * of them.
  */
 
 const [GLOBAL_SECTION, CODE_SECTION] = [6, 10]
@@ -124,7 +125,7 @@ class Reader {
     return this.#bytes.subarray(this.at - count, this.at)
   }
 
-  /** Shows the bytes that have not been read, and stays where it is. */
+  /** Returns the remaining bytes without consuming them. */
   rest(): Uint8Array {
     return this.#bytes.subarray(this.at)
   }

@@ -2,7 +2,7 @@ import { type Context, createContext, Script } from 'node:vm'
 import type { ScriptTimer } from './script-timer.ts'
 import { threadTimeMs } from './thread-time.ts'
 
-/** The real timer of scripts. */
+/** The script timer for production, based on real time. */
 export const nodeScriptTimer: ScriptTimer = { nowMs: () => performance.now(), cpuMs: threadTimeMs, runFor }
 
 const CALL = new Script('work()')
@@ -16,8 +16,8 @@ function runFor(ms: number, work: () => number): number | null {
     return CALL.runInContext(context, { timeout: Math.ceil(ms), displayErrors: false })
   } catch (error) {
     if ((error as { code?: unknown } | null)?.code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
-    // Node.js changes a setting of its allocator while it makes a buffer, and restores it in a `finally`
-    // block. Making another buffer restores it, too.
+    // Node.js changes a setting of its allocator while it creates a buffer. The timeout may have skipped the
+    // `finally` block that restores the setting. Creating another buffer restores it.
     Buffer.allocUnsafeSlow(128)
     return null
   } finally {

@@ -7,7 +7,7 @@ const RANGE = 2 ** 31
 export class Random {
   #state = FIRST
 
-  /** Starts again from a number. */
+  /** Restarts the generator from a seed. */
   seed(seed: number): void {
     this.#state = (BigInt(seed >>> 0) << 16n) | 0x330en
   }

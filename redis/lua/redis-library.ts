@@ -16,28 +16,28 @@ export interface ScriptCall {
   readonly keys: readonly string[]
   readonly args: readonly string[]
   /**
-   * Tells whether the user may carry out a command; null if there is no such command. Absent: the user may
-   * carry out everything.
+   * Returns whether the user may run a command, or null if there is no such command. If absent, all commands
+   * are allowed.
    */
   readonly isAllowed?: (args: Args) => boolean | null
 }
 
 /**
- * Carries out one Redis command for the script. The arguments are valid until this returns. What it throws
- * ends the script and reaches the caller of the script. The timer never interrupts it.
+ * Executes one Redis command for the script. The arguments are valid only until it returns. An exception from
+ * it ends the script and propagates to the script's caller. The timer never interrupts it.
  *
- * @returns the reply, errors included, in RESP of the version asked for. It is valid until the next call, and
- * any bytes may follow it.
+ * @returns the reply or error, in the requested RESP version. It is valid until the next call, and may be
+ * followed by unrelated bytes.
  */
 export type CallRedis = (args: Args, protocol: 2 | 3) => Uint8Array
 
-/** Arguments of so many bytes together need no memory of their own. */
+/** Arguments up to this total size use a shared buffer, and need no allocation. */
 const ARGUMENTS_BYTES = 16 * 1024
 const [LOG_LEVEL_MAX, REPLICATE_ALL] = [3, 3]
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
 export class RedisLibrary {
-  /** What `redis.setresp` has chosen. */
+  /** The protocol version that the script chose with `redis.setresp`. */
   protocol: 2 | 3 = 2
   readonly #lua: Machine
   readonly #args = new Args()
@@ -45,9 +45,9 @@ export class RedisLibrary {
   readonly #replies: ReplyToLua
   #call: CallRedis | null = null
   #isAllowed: ScriptCall['isAllowed']
-  /** Numbers for all scripts, one after the other, as in Redis. */
+  /** The random generator that all scripts share, as in Redis. */
   readonly #random = new Random()
-  /** Numbers for a script that has called `math.randomseed`. */
+  /** The private random generator of a script that has called `math.randomseed`. */
   #seeded: Random | null = null
 
   constructor(lua: Machine) {
@@ -118,7 +118,10 @@ export class RedisLibrary {
     return 1
   }
 
-  /** Carries out a command. If `raises`, its error is an error of Lua; otherwise it is the result. */
+  /**
+   * Executes a command. If `raises` is set (`redis.call`), an error reply raises a Lua error. Otherwise it is
+   * returned.
+   */
   #command(thread: number, raises: boolean): number {
     const lua = this.#lua
     const problem = this.#arguments(thread)
@@ -141,7 +144,9 @@ export class RedisLibrary {
     return this.#answer(thread, may)
   }
 
-  /** Finds the arguments of a command. @returns what is wrong with them, or null. */
+  /**
+   * Collects the arguments of a command from the stack. @returns an error message, or null if they are valid.
+   */
   #arguments(thread: number): string | null {
     const lua = this.#lua
     const args = this.#args
@@ -165,7 +170,7 @@ export class RedisLibrary {
     return null
   }
 
-  /** Moves the arguments out of Lua's memory. Commands expect them one behind the other, as in a request. */
+  /** Copies the arguments out of Lua's memory. Commands expect them in one buffer, as in a request. */
   #copyArguments(bytes: number): void {
     const { starts, ends, count } = this.#args
     const from = this.#lua.buffer
@@ -174,7 +179,7 @@ export class RedisLibrary {
       const start = starts[i] as number
       const end = ends[i] as number
       starts[i] = at
-      // A short loop beats the call into the engine.
+      // For a few bytes, a loop is faster than a native call.
       if (end - start > 64) at += from.copy(to, at, start, end)
       else for (let j = start; j < end; j++) to[at++] = from[j] as number
       ends[i] = at

@@ -1,11 +1,11 @@
-/** Turns the reply to a Redis command into a value of Lua, with the rules of Redis 7. */
+/** Converts the reply of a Redis command to a Lua value, by the rules of Redis 7. */
 import type { Machine } from './machine.ts'
 
 const [CR, MINUS, ZERO, TRUE] = [13, 45, 48, 116]
-/** A number of so many digits is exact. */
+/** A double represents an integer with this many digits exactly. */
 const EXACT_DIGITS = 15
 
-/** Stack that one level of a nested reply needs. */
+/** The number of stack slots that one level of a nested reply needs. */
 const SLOTS = 10
 
 /** Reads one reply in RESP. */
@@ -104,7 +104,7 @@ export class ReplyToLua {
     api.luaL_checkstack(thread, SLOTS, this.#lua.name('too deep reply'))
     api.lua_createtable(thread, 0, 1)
     this.#lua.pushText(thread, type)
-    // Room for all pairs would change the order in which scripts see them.
+    // Do not preallocate the table. That would change the order in which scripts iterate over it.
     api.lua_createtable(thread, 0, 0)
     for (let i = 0; i < count; i++) {
       this.#value(thread)
@@ -176,6 +176,6 @@ export function pushError(lua: Machine, thread: number, text: string): void {
   const space = text.indexOf(' ')
   const code = hasCode && space > 0 ? text.slice(1, space) : 'ERR'
   const message = hasCode ? text.slice(space > 0 ? space + 1 : 1) : text
-  // Without the look behind, many line ends in the middle would take quadratic time.
+  // Without the lookbehind, many line breaks in the middle of the text would take quadratic time.
   pushField(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|(?<![\r\n])[\r\n]+$/g, '')}`)
 }

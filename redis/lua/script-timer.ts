@@ -5,17 +5,21 @@ export interface ScriptTimer {
   /** Returns the CPU time that this thread has used. It may cost some microseconds. */
   cpuMs(): number
   /**
-   * Runs `work`, and interrupts it wherever it is after so many milliseconds. No `finally` block runs then.
+   * Runs `work`, and interrupts it at any point after `ms` milliseconds. An interruption skips `finally`
+   * blocks.
    *
-   * @returns its result; null if it was interrupted.
+   * @returns the result of `work`, or null if it was interrupted.
    */
   runFor(ms: number, work: () => number): number | null
 }
 
-/** Lua looks at the clock about this often. */
+/** The approximate interval at which a running script reads the clock. */
 const MS_PER_LOOK = 0.1
 
-/** Makes a timer for simulations. Its time passes with each look, so a script ends alike in each run. */
+/**
+ * Creates a timer for simulations. Its time advances with each reading, so a script's timeout is
+ * deterministic.
+ */
 export function countingTimer(): ScriptTimer {
   let looks = 0
   return { nowMs: () => ++looks * MS_PER_LOOK, cpuMs: () => looks * MS_PER_LOOK, runFor: (_, work) => work() }

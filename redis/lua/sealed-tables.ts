@@ -1,10 +1,9 @@
 /**
- * Tables that scripts can read but not change, because all scripts share them: the globals and the
- * libraries.
+ * Read-only tables for the globals and the libraries, which all scripts share.
  *
- * Lua 5.1 has no such tables. So a script sees an empty table instead, whose metatable leads to the real
- * one. It refuses every write, because no key exists in it. A few functions of Lua ignore metatables, so
- * they are replaced by functions that know these tables.
+ * Lua 5.1 has no read-only tables. So a script sees an empty proxy table, whose metatable forwards reads to
+ * the real table. No key exists in the proxy, so the metatable also sees every write, and refuses it. A few
+ * Lua functions ignore metatables, so they are replaced by versions that handle these proxies.
  */
 import { GLOBALS, type Machine, TYPE } from './machine.ts'
 import type { LuaFunction } from './web-assembly.ts'
@@ -13,7 +12,9 @@ const READ_ONLY = 'Attempt to modify a readonly table'
 
 export class SealedTables {
   readonly #lua: Machine
-  /** Addresses of the empty tables. They stay, because the globals lead to them. */
+  /**
+   * The addresses of the proxy tables. They stay valid, because the tables are reachable from the globals.
+   */
   readonly #sealed = new Set<number>()
   readonly #refuseWrite: number
   readonly #missingGlobal: number
@@ -30,7 +31,7 @@ export class SealedTables {
     this.#missingGlobal = this.#refuseWrite + 1
   }
 
-  /** Whether the first argument of a function is such a table. */
+  /** True if the first argument of the called function is a sealed table. */
   has(thread: number): boolean {
     return this.#sealed.has(this.#lua.api.lua_topointer(thread, 1))
   }
@@ -80,7 +81,7 @@ export class SealedTables {
     api.lua_setmetatable(main, -2)
   }
 
-  /** Makes a function that refuses to change such a table, and otherwise does what the original does. */
+  /** Wraps a function so that it refuses to change a sealed table. */
   writer(original: LuaFunction): LuaFunction {
     return (thread) => {
       if (!this.has(thread)) return original(thread)
@@ -89,7 +90,9 @@ export class SealedTables {
     }
   }
 
-  /** Makes a function that reads the real table instead. It must not return that table. */
+  /**
+   * Wraps a function so that it reads the real table behind a proxy. The function must not return that table.
+   */
   reader(original: LuaFunction): LuaFunction {
     return (thread) => {
       if (this.has(thread)) this.#useReal(thread)

@@ -4,7 +4,7 @@
 import { ReplyError } from '../reply-error.ts'
 import { splitLine } from '../request-reader.ts'
 
-/** A script cannot run as it is written. Nothing of it has run. */
+/** A script was refused before it started to run. */
 export class ScriptRefused extends ReplyError {}
 
 const LINE_BYTES_MAX = 64 * 1024
@@ -12,10 +12,10 @@ const SCRIPT_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'al
 type ScriptFlag = (typeof SCRIPT_FLAGS)[number]
 
 /**
- * Reads the flags of a script.
+ * Parses the flags in the shebang line of a script.
  *
- * @returns null for a script without such a line. It may do what its keys and its user allow.
- * @throws {ScriptRefused} the line is wrong.
+ * @returns null for a script without a shebang line. Such a script is limited only by its keys and its user.
+ * @throws {ScriptRefused} the line is invalid.
  */
 export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
   if (!source.startsWith('#!')) return null
@@ -38,6 +38,6 @@ export function scriptFlags(source: string): ReadonlySet<ScriptFlag> | null {
   return flags
 }
 
-/** Removes that line, but not its end, so that the numbers of the lines stay right. */
+/** Removes the shebang line but keeps its line break, so that line numbers stay correct. */
 export const withoutShebang = (source: string): string =>
   source.startsWith('#!') ? source.slice(source.indexOf('\n')) : source

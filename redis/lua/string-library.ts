@@ -4,7 +4,10 @@ import { type Library, original } from './library.ts'
 import type { Machine } from './machine.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
-/** Returns the functions that Lua carries out itself, once their arguments are converted. */
+/**
+ * Returns the string functions that Lua implements itself, wrapped so that their arguments are converted
+ * first.
+ */
 export function positionFunctions(lua: Machine): Library {
   const own = (name: string) => original(lua, 'string', name)
   return {
@@ -17,7 +20,7 @@ export function positionFunctions(lua: Machine): Library {
   }
 }
 
-/** Returns the functions that compute in JavaScript. */
+/** Returns the string functions that are implemented in JavaScript. */
 export function stringLibrary(lua: Machine): Library {
   const ofLua = original(lua, 'string', 'format')
   return {
@@ -40,7 +43,10 @@ interface Directive {
   readonly conversion: string
 }
 
-/** Prints those integers that 32 bits cannot hold, and lets Lua take them as strings and do all the rest. */
+/**
+ * Implements `string.format`. It formats integers that exceed 32 bits itself, passes them to Lua as strings,
+ * and leaves the rest to Lua.
+ */
 function format(lua: Machine, thread: number, ofLua: LuaFunction): number {
   const { api } = lua
   const count = api.lua_gettop(thread)

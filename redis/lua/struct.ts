@@ -1,4 +1,4 @@
-/** The library `struct`: packs values into bytes as a structure of C has them, and unpacks them. */
+/** The library `struct`, which packs values into bytes with the layout of a C struct, and unpacks them. */
 import { castToLong, castToUnsignedLong, longArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import type { Machine } from './machine.ts'
@@ -28,7 +28,7 @@ interface Item {
   readonly letter: string
   readonly size: number
   readonly isLittle: boolean
-  /** Bytes to leave out in front of it. */
+  /** The number of padding bytes before the item. */
   readonly padding: number
 }
 
@@ -47,7 +47,7 @@ class Format {
     this.#text = lua.argumentText(thread, 1).split('\0', 1)[0] ?? ''
   }
 
-  /** Reads the item that follows `position` bytes. @returns null at the end. */
+  /** Reads the next item, which starts at byte offset `position`. @returns null at the end of the format. */
   next(position: number): Item | null {
     while (this.#at < this.#text.length) {
       const letter = this.#text[this.#at++] ?? ''
@@ -149,7 +149,7 @@ function unpack(lua: Machine, thread: number): number {
   const length = lua.stringLength
   const given = longArgument(lua, thread, 3, 1)
   if (given === 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
-  // The position has no sign in C.
+  // The position is unsigned in C.
   const first = given < 0 ? given + 2 ** 64 : given
   const check = (from: number, size: number) => {
     if (!(size >= 0 && from + size <= length)) lua.refuse(thread, 2, 'data string too short')

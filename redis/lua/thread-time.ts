@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * Returns the CPU time that this thread has used, in milliseconds. Where neither Node.js nor Linux
- * tells it, that of the whole process stands in, which includes compilers and the store's writer.
+ * Returns the CPU time that this thread has used, in milliseconds. If neither Node.js nor Linux reports it,
+ * the CPU time of the whole process is used, which includes compiler threads and the store's writer.
  */
 export function threadTimeMs(): number {
   const { threadCpuUsage } = process as { threadCpuUsage?: () => NodeJS.CpuUsage }

@@ -13,7 +13,10 @@ const SCRIPT_MS_MAX = 90
 const MS_BETWEEN_READINGS = 2
 const TOO_LONG = `ERR the script has run for more than ${SCRIPT_MS_MAX} ms and was stopped; it has changed nothing`
 
-/** The time that the scripts of one request have left. It counts CPU time, so a busy machine stops none. */
+/**
+ * The remaining time for the scripts of one request. It counts CPU time, so a busy machine does not stop a
+ * script.
+ */
 export class TimeBudget {
   readonly #timer: ScriptTimer
   readonly #onUsed: (ms: number) => void
@@ -23,7 +26,7 @@ export class TimeBudget {
   /** When the next reading is due; null until the first check. */
   #readsAtMs: number | null = null
 
-  /** @param onUsed - is told of the time as it is used. What it throws ends the script. */
+  /** @param onUsed - is called with the time as it is used. An exception from it ends the script. */
   constructor(timer: ScriptTimer, onUsed: (ms: number) => void = () => {}) {
     this.#timer = timer
     this.#onUsed = onUsed

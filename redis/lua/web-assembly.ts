@@ -1,4 +1,4 @@
-/** Loads Lua 5.1 in WebAssembly, and makes functions of JavaScript callable from there. */
+/** Loads Lua 5.1 as WebAssembly, and lets it call JavaScript functions. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { leb128, metered } from './metering.ts'
@@ -22,7 +22,10 @@ interface Module {
   readonly isModule: true
 }
 
-/** The part of WebAssembly that is used here. TypeScript knows the whole only with the types of a browser. */
+/**
+ * The part of the WebAssembly API that is used here. TypeScript declares the full API only in its browser
+ * types.
+ */
 interface WebAssemblyApi {
   readonly Module: (new (
     bytes: Uint8Array,
@@ -108,19 +111,19 @@ export interface LuaInstance {
   readonly table: Table
 }
 
-/** How the library leaves a C function after an error of Lua. No one sees it but `invoke_vii`. */
+/** Emulates `longjmp`, with which Lua leaves a C function after an error. Only `invoke_vii` catches it. */
 class Jump extends Error {}
 const JUMP = new Jump()
 
-/** Lua has an error, but nobody who could catch it. It has no memory for what is done outside of scripts. */
+/** A Lua error outside any protected call. It occurs when Lua runs out of memory outside a script. */
 export class LuaPanic extends Error {}
 
-/** The compiled library, from the first script on. */
+/** The compiled WebAssembly module. It is compiled for the first script. */
 let lua: Module | undefined
 
 /** Lua never needs this import for itself, so the counter calls it (see metering.ts). */
 const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
-/** The host is called after so many loops and calls, which take some microseconds. */
+/** The host is called after this many loop iterations and function calls, which take a few microseconds. */
 const COUNT = 5000
 
 function compile(): Module {
@@ -132,13 +135,13 @@ function compile(): Module {
 
 interface Host {
   readonly memoryBytesMax: number
-  /** Is called after the memory has moved to another buffer. */
+  /** Called after the memory has moved to another buffer. */
   hasGrown(): void
-  /** Is called every few microseconds, whatever Lua does. What it throws ends this Lua. */
+  /** Called every few microseconds while Lua runs. An exception from it destroys this Lua instance. */
   checkTime(): void
 }
 
-/** Makes a new Lua, with a memory of its own. It reaches no file, clock, or other thing outside. */
+/** Creates a Lua instance with its own memory. It has no access to files, clocks or anything else outside. */
 export function instantiate(host: Host): LuaInstance {
   lua ??= compile()
   const module = lua
@@ -158,7 +161,7 @@ export function instantiate(host: Host): LuaInstance {
     exit(): never {
       throw new LuaPanic('Lua has given up')
     },
-    // Calls a function, and catches errors of Lua. Every other exception ends this Lua.
+    // Calls a function and catches Lua errors. Any other exception destroys this Lua instance.
     invoke_vii(index: number, a: number, b: number): void {
       const stack = api.stackSave()
       try {
@@ -177,27 +180,27 @@ export function instantiate(host: Host): LuaInstance {
       new Uint8Array(memory.buffer).copyWithin(to, from, from + bytes)
     },
     emscripten_resize_heap(bytes: number): number {
-      // The size has 32 bits without a sign.
+      // The size is an unsigned 32-bit integer.
       if (bytes >>> 0 > host.memoryBytesMax) return 0
       memory.grow((bytes - memory.buffer.byteLength + 65_535) >>> 16)
       host.hasGrown()
       return 1
     },
   }
-  // The library asks for variables of the process when it starts. The code 1 means that there are none.
+  // The library asks for environment variables when it starts. The code 1 means that there are none.
   imports['wasi_snapshot_preview1'] = { ...imports['wasi_snapshot_preview1'], environ_sizes_get: () => 1 }
   const { exports } = new WebAssembly.Instance(module, imports)
   const memory = exports['memory'] as Memory
   const table = exports['__indirect_function_table'] as Table
-  // A plain object is faster than the exports.
+  // Calls through a plain object are faster than through the `exports` object.
   const api = Object.fromEntries(FUNCTIONS.map((name) => [name, exports[name]])) as unknown as LuaApi
   api.__wasm_call_ctors()
   return { api, memory, table }
 }
 
 /**
- * Puts functions of JavaScript into the table of Lua's functions, where only functions of WebAssembly may
- * be. So this makes a module that imports all of them and exports them again.
+ * Adds JavaScript functions to Lua's function table. The table accepts only WebAssembly functions, so this
+ * builds a small module that imports the functions and exports them again.
  */
 export function addFunctions(table: Table, functions: readonly LuaFunction[]): number {
   const names = functions.map((_, index) => [2, 97 + Math.floor(index / 26), 97 + (index % 26)])

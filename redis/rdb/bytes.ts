@@ -1,11 +1,11 @@
 import { unpackLzf } from './lzf.ts'
 import { RdbError } from './rdb-error.ts'
 
-/** Where serialised values come from: memory, or a file that is read piece by piece. */
+/** The source of serialised values: a buffer, or a file that is read in chunks. */
 export interface ByteSource {
   /** Number of bytes that are left. */
   readonly left: number
-  /** Takes the next bytes. It is only asked for as many as are left. */
+  /** Takes the next bytes. Callers never ask for more than `left`. */
   take(count: number): Buffer
 }
 
@@ -27,10 +27,13 @@ export class MemorySource implements ByteSource {
   }
 }
 
-/** What the two highest bits of a length or a string say. */
+/** The meanings of the two highest bits of the first byte of a length or a string. */
 const [SIX_BITS, FOURTEEN_BITS, OTHER_FORM] = [0, 1, 3]
 const [THIRTY_TWO_BITS, SIXTY_FOUR_BITS] = [0x80, 0x81]
-/** The lowest bits then say which other form a string has. The first three are integers of so many bytes. */
+/**
+ * For `OTHER_FORM`, the low bits select the string's encoding. Encodings 0 to 2 are integers with these sizes
+ * in bytes.
+ */
 const INTEGER_BYTES = [1, 2, 4]
 const COMPRESSED = 3
 
@@ -42,7 +45,10 @@ export class RdbReader {
   readonly #source: ByteSource
   readonly #beforeUnpacking: (bytes: number) => void
 
-  /** @param beforeUnpacking - gets the length that a compressed string will have. It may throw. */
+  /**
+   * @param beforeUnpacking - is called with the decompressed length of a string before decompression. It may
+   * throw.
+   */
   constructor(source: ByteSource, beforeUnpacking: (bytes: number) => void = () => {}) {
     this.#source = source
     this.#beforeUnpacking = beforeUnpacking
@@ -52,7 +58,7 @@ export class RdbReader {
     return this.#source.left === 0
   }
 
-  /** No length that is read is trusted: this refuses what the source does not have. */
+  /** Takes `count` bytes, and throws if the source has fewer. Lengths in the input are never trusted. */
   take(count: number): Buffer {
     if (count > this.#source.left) throw new RdbError('the data is cut off')
     return this.#source.take(count)

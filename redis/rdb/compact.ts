@@ -4,7 +4,10 @@ import { RdbError } from './rdb-error.ts'
 
 const END = 0xff
 
-/** Entries take all bytes that they need from the string itself, and none of them is compressed. */
+/**
+ * Creates a reader for a compact collection. Its entries lie entirely within the string, and are never
+ * compressed.
+ */
 const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new MemorySource(bytes))
 
 const signed = (reader: RdbReader, byteCount: number): Buffer =>
@@ -12,7 +15,10 @@ const signed = (reader: RdbReader, byteCount: number): Buffer =>
     byteCount === 8 ? reader.take(8).readBigInt64LE() : reader.take(byteCount).readIntLE(0, byteCount),
   )
 
-/** Yields the entries of a listpack, the form of Redis 7. Each has its own length behind it. */
+/**
+ * Yields the entries of a listpack, the compact encoding of Redis 7. Each entry is followed by its own
+ * length.
+ */
 export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
   const reader = readerOf(bytes)
   reader.take(6) // number of bytes and of entries
@@ -26,7 +32,7 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
   if (!reader.done) throw new RdbError('a listpack ends too early')
 }
 
-/** Integers of listpacks, by the first byte: number of bytes. */
+/** The size in bytes of a listpack integer, by its first byte. */
 const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
 
 /** @returns the entry, and how many bytes it takes. */
@@ -48,10 +54,13 @@ function listpackEntry(reader: RdbReader, first: number): [entry: Buffer, length
   return [signed(reader, byteCount), 1 + byteCount]
 }
 
-/** Yields the entries of a ziplist, the form before Redis 7. Each has the length of the one before it. */
+/**
+ * Yields the entries of a ziplist, the compact encoding before Redis 7. Each entry begins with the length of
+ * the previous one.
+ */
 export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
   const reader = readerOf(bytes)
-  reader.take(10) // number of bytes, place of the last entry, number of entries
+  reader.take(10) // number of bytes, offset of the last entry, number of entries
   for (let before = reader.byte(); before !== END; before = reader.byte()) {
     if (before === 0xfe) reader.take(4)
     yield ziplistEntry(reader)
@@ -59,7 +68,7 @@ export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
   if (!reader.done) throw new RdbError('a ziplist ends too early')
 }
 
-/** Integers of ziplists, by the first byte: number of bytes. */
+/** The size in bytes of a ziplist integer, by its first byte. */
 const ZIPLIST_INTEGERS: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
 
 function ziplistEntry(reader: RdbReader): Buffer {

@@ -9,10 +9,10 @@ const REDIS_VERSION_MAX = 14
 /** The version of Valkey 9.0 and 9.1. */
 const VALKEY_VERSION = 80
 
-/** Names the versions that are read, for messages. */
+/** The supported versions as text, for error messages. */
 export const KNOWN_VERSIONS = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
 
-/** Finds the dialect of a version of the format. @returns null: this version is unknown. */
+/** Finds the dialect of a format version. @returns null if the version is unknown. */
 export function dialectOf(version: number): Dialect | null {
   if (version <= REDIS_VERSION_MAX) return 'redis'
   return version === VALKEY_VERSION ? 'valkey' : null

@@ -12,11 +12,11 @@ const VERSION_BYTES = 2
 const CHECKSUM_BYTES = 8
 
 /**
- * Reads a payload. Its members are read from it on the way.
+ * Parses a DUMP payload. The members of a collection are read lazily.
  *
- * @param charge - gets the number of bytes before they are summed up or unpacked. It may throw.
- * @returns null: it is not what DUMP has made, was changed since, or has an unknown version.
- * @throws {RdbError} the checksum is right, but the value is damaged or unknown.
+ * @param charge - is called with a number of bytes before they are checksummed or decompressed. It may throw.
+ * @returns null if the checksum is wrong or the version is unknown.
+ * @throws {RdbError} the checksum is right, but the value is corrupt or of an unknown type.
  */
 export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbValue | null {
   charge(payload.length)
@@ -36,10 +36,13 @@ function closed(parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
 
-/** The number of the plainest form of each type. Redis itself finds a better one when it reads it. */
+/**
+ * The RDB type number of the simplest encoding of each type. Redis picks a better encoding when it loads the
+ * value.
+ */
 const TYPES = { string: 0, list: 1, set: 2, hash: 4, zset: 5 } as const
 
-/** Redis writes texts of this length as integers if they are some. */
+/** Redis encodes a string up to this length as an integer, if the string is one. */
 const INTEGER_TEXT_MAX = 11
 
 /** Writes a value piece by piece: a string, or the number of members and then each of them. */
@@ -86,7 +89,7 @@ function lengthBytes(length: number): Uint8Array {
   return Uint8Array.of(0x80, length >>> 24, length >>> 16, length >>> 8, length)
 }
 
-/** Writes an integer of at most 32 bits in its shortest form. @returns null: it is longer. */
+/** Writes an integer in its shortest encoding. @returns null if it needs more than 32 bits. */
 function integerBytes(number: number): Uint8Array | null {
   for (const [form, byteCount] of [1, 2, 4].entries()) {
     const isWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)

@@ -1,4 +1,6 @@
-/** Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and `redis-cli --rdb` from afar. */
+/**
+ * Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and which `redis-cli --rdb` downloads.
+ */
 import { type ByteSource, RdbReader } from './bytes.ts'
 import { type Dialect, dialectOf, KNOWN_VERSIONS } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
@@ -13,7 +15,7 @@ const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/
 export const isRdb = (first: Buffer): boolean =>
   /^(REDIS|VALKEY)/.test(first.toString('latin1', 0, HEADER_BYTES))
 
-/** What stands in a file beside keys, by the byte that begins it. */
+/** The opcodes of the records in a file that are not keys. */
 const MARK = {
   /** This mark of Redis 8.6 begins a key to which modules have attached data. */
   metadata: 243,
@@ -44,23 +46,24 @@ export interface RdbSource extends ByteSource {
   checksum(): Buffer
 }
 
-/** A key with its value. Members that the caller does not read are passed over. */
+/** A key with its value. Members that the caller does not read are skipped. */
 export interface RdbKey {
   readonly type: 'key'
   readonly database: number
   readonly key: Buffer
-  /** Milliseconds since 1970; null: it does not expire. */
+  /** The expiry time in milliseconds since 1970, or null if the key does not expire. */
   readonly expiresAt: number | null
   readonly value: RdbValue
 }
 
-/** A key, or other data of the user, which has no place in this store. */
+/** A key, or other user data that this store does not support. */
 type RdbItem = RdbKey | { readonly type: 'other'; readonly what: string }
 
 /**
- * Yields what a file holds, in its order.
+ * Yields the items of a file in order.
  *
- * @throws {RdbError} the file is damaged or of another kind. A wrong checksum only shows after the last item.
+ * @throws {RdbError} the file is corrupt or is not an RDB file. A wrong checksum is detected only after the
+ * last item.
  */
 export function* itemsOfRdb(source: RdbSource): Generator<RdbItem, void> {
   const reader = new RdbReader(source)
@@ -108,13 +111,13 @@ function readKey(reader: RdbReader, mark: number, dialect: Dialect): Pick<RdbKey
   return { key, value: { type: 'unsupported', reason, skip: () => skipRest(value) } }
 }
 
-/** Passes over the part of a value that has not been read. */
+/** Skips the part of a value that has not been read. */
 function skipRest(value: RdbValue): void {
   if (value.type === 'unsupported') value.skip()
   else if (value.type !== 'string') for (const _ of value.members);
 }
 
-/** Passes over what says nothing about keys. @returns whether it was something of this kind. */
+/** Skips a record that says nothing about keys. @returns whether `mark` was the opcode of such a record. */
 function skipMark(reader: RdbReader, mark: number): boolean {
   if (mark === MARK.idleTime) reader.length()
   else if (mark === MARK.frequency) reader.byte()
@@ -132,7 +135,10 @@ function readChecksum(reader: RdbReader, computed: Buffer): void {
     throw new RdbError('its checksum is wrong')
 }
 
-/** An append-only file may begin like an RDB file. The later writes behind that part must not get lost. */
+/**
+ * Checks the end of the file. An append-only file may begin like an RDB file, and the writes after that part
+ * must not be lost silently.
+ */
 function readEnd(source: ByteSource): void {
   const { left } = source
   if (left === 0) return

@@ -1,14 +1,14 @@
 import { RdbError } from './rdb-error.ts'
 
-/** Three bytes become at most 264. */
+/** The maximum expansion factor: three compressed bytes become at most 264. */
 const GROWTH_MAX = 88
 const LITERALS_MAX = 32
 
 /**
- * Unpacks a string that LibLZF has compressed: runs of plain bytes, and repetitions of earlier ones.
+ * Decompresses a LibLZF string, which consists of literal runs and back-references.
  *
- * @param length - the number of bytes that it must become.
- * @throws {RdbError} it becomes something else.
+ * @param length - the expected length of the result.
+ * @throws {RdbError} the data does not decompress to that length.
  */
 export function unpackLzf(packed: Uint8Array, length: number): Buffer {
   if (length > packed.length * GROWTH_MAX) throw damaged()

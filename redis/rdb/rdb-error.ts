@@ -1,2 +1,2 @@
-/** The bytes are not what Redis writes. */
+/** The input is not valid RDB data. */
 export class RdbError extends Error {}

@@ -1,8 +1,8 @@
-/** Passes over what has no place in this store, so that what follows can be read. */
+/** Skips data that this store does not support, so that the following data can be read. */
 import type { RdbReader } from './bytes.ts'
 import { RdbError } from './rdb-error.ts'
 
-/** Calls `skip` as often as the length that comes next says. */
+/** Reads a count, and calls `skip` that many times. */
 function each(reader: RdbReader, skip: () => void): void {
   for (let left = reader.length(); left > 0; left--) skip()
 }
@@ -11,12 +11,10 @@ function lengths(reader: RdbReader, count: number): void {
   for (let i = 0; i < count; i++) reader.length()
 }
 
-/** An id of an entry, and when something happened to it. */
+/** The sizes of a stream entry's id, and of a timestamp. */
 const [ID_BYTES, TIME_BYTES] = [16, 8]
 
-/**
- * Passes over a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields.
- */
+/** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
 export function skipStream(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void {
   each(reader, () => {
     reader.string()
@@ -41,7 +39,7 @@ export function skipStream(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void 
   if (version >= 4) skipProducers(reader)
 }
 
-/** Passes over the ids by which a stream recognises entries that a producer has sent twice. */
+/** Skips the ids by which a stream recognises entries that a producer has sent twice. */
 function skipProducers(reader: RdbReader): void {
   lengths(reader, 2) // for how long ids are kept, and how many
   each(reader, () => {
@@ -57,10 +55,10 @@ function skipProducers(reader: RdbReader): void {
 /** How the elements of an array are marked. */
 const ELEMENT = { string: 0, integer: 1, double: 2, shortString: 3 } as const
 
-/** Passes over an array of Redis 8.8. */
+/** Skips an array of Redis 8.8. */
 export function skipArray(reader: RdbReader): void {
   const count = reader.length()
-  if (reader.length() !== 0) reader.length() // where ARINSERT goes on
+  if (reader.length() !== 0) reader.length() // the index at which ARINSERT continues
   for (let left = count; left > 0; left--) {
     reader.length() // the index
     const kind = reader.length()
@@ -70,7 +68,7 @@ export function skipArray(reader: RdbReader): void {
   }
 }
 
-/** Passes over what modules have attached to a key. @returns the type of the key, which follows. */
+/** Skips what modules have attached to a key. @returns the type of the key, which follows. */
 export function skipMetadata(reader: RdbReader): number {
   each(reader, () => {
     reader.take(4) // the kind of metadata

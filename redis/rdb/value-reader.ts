@@ -1,4 +1,4 @@
-/** Reads values as DUMP and RDB files have them. */
+/** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../protocol/collections.ts'
 import { toFloat } from '../numbers.ts'
 import { type RdbReader, textBytes } from './bytes.ts'
@@ -8,16 +8,16 @@ import { RdbError } from './rdb-error.ts'
 import { skipArray, skipModule, skipStream } from './skipped.ts'
 
 /**
- * The name of a member and what this store keeps under it. Members of sets have no value, items no name. Only
- * a field of a hash can have a time of expiry, in milliseconds since 1970.
+ * A member's name and value, as this store keeps them. Set members have no value, and list items have no
+ * name. Only a hash field can have an expiry time, in milliseconds since 1970.
  */
 export type RdbMember = readonly [name: Buffer, value: Buffer, expiresAt?: number]
 
 export type RdbValue =
   | { readonly type: 'string'; readonly value: Buffer }
-  /** The members are read on the way, and must all be read before the reader is used again. */
+  /** The members are read lazily, and must all be consumed before the reader is used again. */
   | { readonly type: CollectionType; readonly members: Iterable<RdbMember> }
-  /** Something that has no place in this store. `skip` passes over it, so that what follows can be read. */
+  /** A value that this store does not support. `skip` skips it, so that the following data can be read. */
   | { readonly type: 'unsupported'; readonly reason: string; skip(): void }
 
 const NOTHING = Buffer.alloc(0)
@@ -65,13 +65,13 @@ function scoreBytes(score: number): Buffer {
   return textBytes(score)
 }
 
-/** Reads strings, as many as the length before them says, with `each` for one member. */
+/** Reads a count of members, and then `each` strings for every member. */
 const strings = (each = 1) =>
   function* (reader: RdbReader): Generator<Buffer, void> {
     for (let left = each * reader.length(); left > 0; left--) yield reader.string()
   }
 
-/** Reads a collection that is one string. */
+/** Reads a collection that is encoded as a single string. */
 const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbReader) =>
   entries(reader.string())
 
@@ -82,7 +82,10 @@ function* ziplists(reader: RdbReader): Generator<Buffer, void> {
 /** Old versions of Redis left a few empty parts in lists. */
 const EMPTY_PARTS_MAX = 1000
 
-/** Yields the entries of all parts. Many empty ones would keep other clients waiting for nothing. */
+/**
+ * Yields the entries of all parts. The number of empty parts is limited, because reading them would block
+ * other clients.
+ */
 function* joined<Part>(
   parts: Iterable<Part>,
   entries: (part: Part) => Iterable<Buffer>,
@@ -118,7 +121,7 @@ function* withBinaryScores(reader: RdbReader): Generator<RdbMember, void> {
     yield [reader.string(), scoreBytes(reader.take(8).readDoubleLE())]
 }
 
-/** Lengths of a score as text that mean other things. */
+/** Special values of the length byte of a textual score, which stand for NaN and the infinities. */
 const SPECIAL_SCORES: Readonly<Record<number, number>> = {
   253: Number.NaN,
   254: Number.POSITIVE_INFINITY,
@@ -136,7 +139,10 @@ function* withScoresAsText(reader: RdbReader): Generator<RdbMember, void> {
 const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMember =>
   expiresAt === null ? [name, value] : [name, value, expiresAt]
 
-/** Reads a large hash of Redis 7.4. The time of a field is counted from the earliest one, plus 1; 0: none. */
+/**
+ * Reads a large hash of Redis 7.4. A field's expiry is stored as its offset from the earliest expiry, plus 1.
+ * 0 means no expiry.
+ */
 function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
   const earliest = reader.moment()
   for (let left = reader.length(); left > 0; left--) {
@@ -145,7 +151,10 @@ function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
   }
 }
 
-/** Reads a small hash of Redis 7.4: a listpack with name, value and time of each field; 0: none. */
+/**
+ * Reads a small hash of Redis 7.4: a listpack with the name, value and expiry of each field. 0 means no
+ * expiry.
+ */
 function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
   reader.moment() // the earliest time
   let field: Buffer[] = []
@@ -162,7 +171,7 @@ function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
   if (field.length > 0) throw new RdbError('a field has no time')
 }
 
-/** Reads a hash of Valkey 9. Each field is followed by its time; -1: none. */
+/** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
 function* fieldsWithMoments(reader: RdbReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
@@ -216,7 +225,7 @@ const TYPES: Readonly<Record<Dialect, Types>> = {
   valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
 }
 
-/** @throws {RdbError} the type is unknown, or the data is damaged; also while the members are read. */
+/** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
 export function readValue(reader: RdbReader, type: number, dialect: Dialect): RdbValue {
   const read = TYPES[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
