@@ -3,8 +3,8 @@ import type { Logger } from './logger.ts'
 const LINES_PER_SECOND = 100
 
 /**
- * Logs why connections were closed, but only a limited number of lines, because unauthenticated clients must
- * not be able to fill a disk. The next line says how many are missing.
+ * Logs why connections were closed. The rate of lines is limited, so that unauthenticated clients cannot fill
+ * the disk. The next logged line says how many were dropped.
  *
  * @example
  * const onProtocolError = closedLines(logger, 'connection closed: not our protocol')

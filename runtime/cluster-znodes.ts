@@ -1,6 +1,6 @@
 /**
- * The cluster's part of the coordinators' tree: the path of each znode, and what it holds. Everything is read
- * with care, because anybody with a ZooKeeper shell may have written it.
+ * The cluster's part of the coordinators' tree: the path of each znode, and what it holds. All content is
+ * validated when it is read, because anybody with a ZooKeeper shell may have written it.
  *
  * Two formats are in other files:
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
@@ -63,12 +63,12 @@ export const slotOrderPath = (name: string) => `${PATHS.slotOrders}/${name}`
 export const headOrderPath = (chain: string) => `${PATHS.orders}/${HEAD_ORDER}${chain}`
 export const resetPath = (chain: string) => `${chainPath(chain)}/reset`
 
-/** Names of orders to move a head begin with this, and end with the chain. */
+/** An order to move a head is a znode named with this prefix and the chain's id. */
 const HEAD_ORDER = 'head-'
 const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${PATHS.orders}/${BALANCE_ORDER}`
 
-/** `/catenary/orders/<name>`, with the znodes' names and contents. Anything that is no order is left out. */
+/** Parses the znodes below `/catenary/orders`, given by name. Invalid orders are skipped. */
 export function ordersFromData(znodes: ReadonlyMap<string, string>): Orders {
   const heads = new Map<ChainId, ServerId>()
   for (const [name, data] of znodes)
@@ -80,17 +80,17 @@ export function ordersFromData(znodes: ReadonlyMap<string, string>): Orders {
 /** Whether a znode belongs to the cluster, and not to an application that uses the same coordinators. */
 export const isInTree = (path: string): boolean => path === TREE || path.startsWith(`${TREE}/`)
 
-/** Number of characters of a reason that are shown: it goes into a log. */
+/** A reason is cut to this many characters, because it is written to the log. */
 const REASON_SHOWN = 500
 
-/** Names that are only compared with others, so any text will do. */
+/** Schemas for ids that are only compared with other ids, so that any string is acceptable. */
 const anyServer = v.pipe(v.string(), v.transform(asServerId))
 const anyChain = v.pipe(v.string(), v.transform(asChainId))
 
 /**
- * `/catenary/chains/<chain>`; null where it is no configuration of that chain, or one that no member serves.
- * No manager writes that unless it removes the chain, and a server that obeyed it would put the chain out of
- * service for good (ARCHITECTURE §4).
+ * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain, or has no
+ * serving member. A manager writes no serving member only when it removes the chain. A server that obeyed
+ * such a configuration otherwise would put the chain out of service permanently (ARCHITECTURE §4).
  */
 export function chainFromJson(chain: ChainId, json: string): ChainConfig | null {
   const config = configFromJson(json)
@@ -100,16 +100,21 @@ export function chainFromJson(chain: ChainId, json: string): ChainConfig | null 
 /** The fields that the manager writes beside a configuration. */
 const annotationsSchema = lenientObject({ clusterId: ifValid(v.string()), reason: ifValid(v.string()) })
 
-/** The cluster for which the manager wrote that configuration; null where an older version wrote it. */
+/**
+ * Returns the id of the cluster for which a configuration was written, or null if an older release wrote it.
+ */
 export const ownerFromJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.clusterId ?? null
 
-/** Why the manager wrote that configuration, as it says beside it; null where nobody said. */
+/** Returns the reason that the manager stored with a configuration, or null if there is none. */
 export const reasonFromJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
 
 const openPort = v.pipe(port, v.minValue(1))
-/** An incomplete entry is left out, because the manager decides by these entries who may seed a chain. */
+/**
+ * The chains that a server has on disk. An incomplete entry is dropped, because the manager uses these
+ * entries to decide which server may restore a chain.
+ */
 const holdsSchema = validByName(
   v.object({ epoch, last: count, commit: count, unreadable: v.exactOptional(v.fallback(count, 0)) }),
 )
@@ -118,7 +123,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
   server: serverId,
   clusterId: ifValid(v.string()),
   incarnation,
-  // Every reader dials this address: a name or a port that no socket takes must not get that far.
+  // Every reader dials this address, so reject a host or port that a socket would not accept.
   host: v.pipe(v.string(), v.nonEmpty()),
   port,
   httpPort: v.fallback(count, 0),
@@ -137,11 +142,11 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
   protocolVersion: ifValid(count),
 })
 
-/** `/catenary/servers/<id>`; null where it is no registration. */
+/** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
 export const registrationFromJson = (json: string): ServerRegistration | null =>
   parseJson(registrationSchema, json)
 
-/** `/catenary/cluster`; null where it holds no options. */
+/** Parses `/catenary/cluster`. Returns null if it holds no valid options. */
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
   parseJson(clusterOptionsSchema, json)
 
@@ -154,33 +159,33 @@ const reportSchema: Schema<ReplicaReport> = lenientObject({
   took: ifValid(lenientObject({ move: count, epoch, version: ifValid(count) })),
 })
 
-/** `/catenary/chains/<id>/synced/<server>`; null where it is no report. */
+/** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
 export const reportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
 
 const FORCE = 'force'
 export const drainToData = (order: DrainOrder): string | null => (order === 'at-once' ? FORCE : null)
 
-/** `/catenary/drain/<server>`: what counts is that it is there. */
+/** Parses `/catenary/drain/<server>`. Any content orders a drain; only `force` makes it immediate. */
 export const drainFromData = (data: string): DrainOrder => (data === FORCE ? 'at-once' : 'once-replaced')
 
 const resetSchema = v.object({ server: anyServer, incarnation: v.fallback(v.nullable(incarnation), null) })
 
-/** `/catenary/chains/<id>/reset`; null where it is no order. */
+/** Parses `/catenary/chains/<id>/reset`. Returns null if it is not a valid order. */
 export const resetFromJson = (json: string): ResetOrder | null => parseJson(resetSchema, json)
 
-/** The content of a znode below `/catenary/slots`. The znodes are sequential: their names say the order. */
+/** Encodes a znode below `/catenary/slots`. These znodes are sequential, so their names give their order. */
 export const slotOrderToJson = ({ to, slots }: Omit<SlotOrder, 'name'>): string =>
   JSON.stringify({ to, slots })
 
 const slotOrderSchema = v.object({ to: chainId, slots: slotRanges })
 
-/** `/catenary/slots/<name>`; null where it is no order. */
+/** Parses `/catenary/slots/<name>`. Returns null if it is not a valid order. */
 export function slotOrderFromJson(name: string, json: string): SlotOrder | null {
   const order = parseJson(slotOrderSchema, json)
   return order === null ? null : { name, to: order.to, slots: joinRanges(order.slots) }
 }
 
-/** Number of chains in the notes: one znode holds them all. */
+/** Maximum number of notes, because they must all fit into one znode. */
 const NOTES_MAX = 1000
 
 export const notesToJson = (notes: readonly ChainNote[]): string =>
@@ -188,5 +193,5 @@ export const notesToJson = (notes: readonly ChainNote[]): string =>
 
 const notesSchema = validItems(v.object({ chain: anyChain, reason: v.string() }))
 
-/** `/catenary/notes`: what the manager in office says about chains. Anything that is no note is left out. */
+/** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
 export const notesFromJson = (json: string): ChainNote[] => parseJson(notesSchema, json) ?? []

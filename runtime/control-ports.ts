@@ -4,10 +4,10 @@ import type { Logger } from './logger.ts'
 
 /** What a process needs in order to talk to the coordinators. Node.js provides it, or the simulator. */
 export interface ControlPorts {
-  /** A session of its own. */
+  /** Opens a new session with the coordinators. */
   readonly openSession: (options: CoordinatorOptions) => CoordinatorClient
   readonly timers: Timers
   readonly logger: Logger
-  /** An error that nobody waits for and nobody expects. It must end the process. */
+  /** Called with an unexpected error that no caller handles. It must end the process. */
   readonly onBug: (error: unknown) => void
 }

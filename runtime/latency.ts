@@ -1,15 +1,15 @@
-/** Sub-buckets of each power of two, as bits: a percentile is true to one part in sixteen. */
+/** Each power of two is divided into 2^SUB_BITS buckets, so a percentile is accurate to one sixteenth. */
 const SUB_BITS = 4
 const BUCKETS = 32 << SUB_BITS
 
-/** Latencies in milliseconds, told by their extremes and their mean. */
+/** The minimum, maximum and mean of latencies, in milliseconds. */
 export class Latency {
   count = 0
   maxMs = 0
   #minMs = Number.POSITIVE_INFINITY
   #sumMs = 0
 
-  /** @param count - how many took so long. */
+  /** @param count - the number of samples with this latency. */
   add(ms: number, count = 1): void {
     this.count += count
     this.#sumMs += ms * count
@@ -17,12 +17,12 @@ export class Latency {
     if (ms < this.#minMs) this.#minMs = ms
   }
 
-  /** 0 where there is none. */
+  /** The smallest latency, or 0 if there are no samples. */
   get minMs(): number {
     return this.count === 0 ? 0 : this.#minMs
   }
 
-  /** 0 where there is none. */
+  /** The mean latency, or 0 if there are no samples. */
   get meanMs(): number {
     return this.count === 0 ? 0 : this.#sumMs / this.count
   }
@@ -49,7 +49,10 @@ export class LatencyHistogram extends Latency {
     this.#buckets[bucket] = (this.#buckets[bucket] ?? 0) + count
   }
 
-  /** @param part - 0.99 for the 99th. 0 where there is none. */
+  /**
+   * Returns a percentile, or 0 if there are no samples.
+   * @param part - for example 0.99 for the 99th percentile.
+   */
   percentileMs(part: number): number {
     let left = this.count * part
     for (const [bucket, count] of this.#buckets.entries()) {
@@ -59,7 +62,7 @@ export class LatencyHistogram extends Latency {
     return this.maxMs
   }
 
-  /** How many took at most so long, for each of these bounds, which ascend. */
+  /** Returns, for each bound, the number of samples at or below it. The bounds must be in ascending order. */
   countsAtMost(boundsMs: readonly number[]): number[] {
     const counts: number[] = []
     let count = 0

@@ -5,10 +5,10 @@ import { nodeTimers } from '../client/node-timers.ts'
 import type { ControlPorts } from './control-ports.ts'
 import type { Logger } from './logger.ts'
 
-/** How a process comes to the coordinators, and as whom. */
+/** The credentials, ACL and TLS settings with which a process connects to the coordinators. */
 export type SessionAccess = Pick<CoordinatorOptions, 'auth' | 'acl' | 'tls'>
 
-/** The control plane's ports in a real process; all its sessions are opened as `access` says. */
+/** The `ControlPorts` of a real Node.js process. All its sessions are opened with `access`. */
 export const nodeControlPorts = (logger: Logger, access: SessionAccess = {}): ControlPorts => ({
   openSession: (options) => coordinator({ ...access, ...options }),
   timers: nodeTimers,

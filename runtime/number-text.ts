@@ -1,4 +1,4 @@
-/** Numbers as people read them: three digits say all that a measurement knows. */
+/** Formats numbers for people. Three digits are enough, because measurements are not more precise. */
 
 export function rateText(perSecond: number): string {
   if (perSecond >= 1e6) return `${digits(perSecond / 1e6)}M/s`
@@ -17,12 +17,12 @@ export function microsText(us: number): string {
   return us >= 1e4 ? `${digits(us / 1e3)} ms` : us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`
 }
 
-/** `3.4×`. */
+/** Formats a ratio, such as `3.40×`. */
 export function timesText(ratio: number): string {
   return `${digits(ratio)}×`
 }
 
-/** Nothing where nothing was measured. */
+/** Formats a size. Returns an empty string for null, which means not measured. */
 export function bytesText(bytes: number | null): string {
   if (bytes === null) return ''
   if (bytes >= 1e6) return `${digits(bytes / 1e6)} MB`

@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs'
 
 let known: string | null = null
 
-/** The version of this package, not of the one that contains it. Works from the sources and from dist. */
+/**
+ * Returns the version of the catenary package, not of an application that contains it. Works from the sources
+ * and from dist.
+ */
 export function packageVersion(): string {
   known ??= readVersion()
   return known
@@ -14,7 +17,7 @@ function readVersion(): string {
       const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8'))
       if (name === 'catenary') return version
     } catch {
-      // one of the two exists
+      // only one of the two paths exists
     }
   }
   return 'unknown'

@@ -11,19 +11,19 @@ interface Connection {
 }
 
 /**
- * Connections of the http listener. If there are too many, the one that has been silent for longest is
- * closed, but never one with an unanswered request. So a client that keeps many connections open does not
- * lock out others.
+ * Limits the connections of the http listener. If there are too many, the connection that has been idle for
+ * longest is closed, but never one with an unanswered request. So a client that keeps many connections open
+ * cannot lock out other clients.
  */
 export class HttpConnections {
   readonly #max: number
   /**
-   * Connections by remote address, because over TLS a request has another socket object. The last to ask
-   * comes last.
+   * Connections, least recently used first. The key is the remote address, because with TLS a request has a
+   * different socket object than its connection.
    */
   readonly #open = new Map<string, Connection>()
 
-  /** @param max - for all together; one network may have half of them. */
+  /** @param max - the total number of connections. One network may use half of them. */
   constructor(max: number) {
     this.#max = max
   }
@@ -46,8 +46,8 @@ export class HttpConnections {
     const crowd = isFull ? all : neighbours
     const silent = crowd.filter(([, { asks }]) => asks === 0)
     const mute = silent.filter(([, { hasAsked }]) => !hasAsked)
-    // Among many connections without a request, close one of these first. Among few, their requests are
-    // probably on the way.
+    // If most connections have never sent a request, close one of those. If only a few have not, spare them:
+    // their first requests are probably in flight.
     const [victim] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
     if (victim === undefined) return false
     this.#open.delete(victim[0])
@@ -55,7 +55,10 @@ export class HttpConnections {
     return true
   }
 
-  /** Counts a request. @returns how many wait in this connection now; call `answered` when it is done. */
+  /**
+   * Counts a request. Returns the number of unanswered requests on its connection, and a function to call
+   * when it is answered.
+   */
   asked(socket: Socket): { readonly waiting: number; readonly answered: () => void } {
     const remote = remoteText(socket)
     const connection = this.#open.get(remote)

@@ -1,4 +1,4 @@
-/** The http listener, which shows whether a process is well, and what it is doing. */
+/** The http listener, which reports a process's health, status and metrics. */
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
@@ -9,39 +9,42 @@ import type { Logins } from '../security/logins.ts'
 import type { NodeTls } from '../security/tls.ts'
 import { HttpConnections } from './connections.ts'
 
-/** Interval between searches for connections that have been silent for too long. */
+/** How often Node.js checks the connections for timeouts. */
 const CHECK_MS = 1000
 /** A connection without traffic for so long is closed. */
 const SILENCE_MS = 60_000
 const CONNECTIONS_MAX = 256
 /**
- * Unanswered requests of one connection. Answers are much longer than requests, and wait in memory until they
- * are read.
+ * Maximum number of unanswered requests per connection. Responses are much larger than requests, and stay in
+ * memory until the client reads them.
  */
 const UNANSWERED_MAX = 8
 
 interface HttpListenerOptions {
   readonly host: string
-  /** 0 takes a free port. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
-   * Default: 256. One more closes the one that has been silent for longest; one address may have half of
-   * them.
+   * Maximum number of connections. Beyond it, the connection that has been idle for longest is closed. One
+   * address may use half of them. Default: 256.
    */
   readonly connectionsMax?: number
   /** The content of `/status`. The version of the program is added to it. */
   readonly status: () => object
-  /** `/healthz`: null if the process is well. Otherwise a problem that will not go away by itself. */
+  /**
+   * The answer to `/healthz`: null if the process is healthy, otherwise a problem that will not go away by
+   * itself.
+   */
   readonly unhealthy: () => string | null
-  /** `/readyz`: null if the process does all its work. Otherwise what it waits for. */
+  /** The answer to `/readyz`: null if the process is ready, otherwise what it waits for. */
   readonly unready: () => string | null
   /** `/metrics` for Prometheus. Loaded at the first request, because it needs 5 MB of memory. */
   readonly metrics: () => Promise<MetricsPage>
   /** Further paths, for GET only. If there are users, only admins may read them. */
   readonly routes?: Readonly<Record<string, Route>>
-  /** Checks logins (HTTP Basic) for all but /healthz and /readyz. Default: no login is needed. */
+  /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
   readonly logins?: Pick<Logins, 'check'> | null
-  /** Lets clients in by their certificates. Default: certificates are ignored. */
+  /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: Certificates | null
   /** Default: null, no TLS. */
   readonly tls?: NodeTls | null
@@ -129,7 +132,7 @@ function createHttpServer(tls: NodeTls | null, onRequest: RequestListener) {
   return server
 }
 
-/** @returns null if the request has been refused. */
+/** Authenticates a request. Returns null if it was refused; the response has then been sent. */
 async function admit(
   request: IncomingMessage,
   response: ServerResponse,

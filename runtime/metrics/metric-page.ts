@@ -8,10 +8,10 @@ type Labels = Readonly<Record<string, string>>
 /** One number with its labels. */
 export type Row = readonly [Labels, number]
 
-/** Numbers with their labels, or a single one; null if there is none. */
+/** Reads a metric's values: rows with labels, a single number, or null if it has no value. */
 type Rows<View> = (view: View) => number | null | readonly Row[]
 
-/** A number, or histogram, that is read from the result of `look`. */
+/** The definition of one metric, and how to read it from a `View`. */
 export type Family<View> =
   | {
       readonly type: 'counter' | 'gauge'
@@ -21,7 +21,7 @@ export type Family<View> =
     }
   | {
       readonly type: 'histogram'
-      /** The name must say seconds, as Prometheus wants it. */
+      /** By Prometheus's convention, the name must end in `_seconds`. */
       readonly name: string
       readonly help: string
       readonly times: (view: View) => readonly (readonly [Labels, LatencyHistogram])[]
@@ -45,8 +45,8 @@ export const counter = <View>(name: string, help: string, rows: Rows<View>): Fam
 const BOUNDS_MS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000]
 
 /**
- * Interval for measuring the delay of the event loop: short enough to see a pause, long enough for an idle
- * process.
+ * Interval for sampling the event loop's delay. It is short enough to notice a pause, and long enough to cost
+ * an idle process little.
  */
 const LOOP_SAMPLE_MS = 50
 
@@ -104,7 +104,7 @@ export class MetricPage<View> {
   }
 }
 
-/** All labels of any family. The library refuses others. */
+/** All label names that any metric uses. The library rejects undeclared labels. */
 const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation']
 
 /** A histogram with counts that were collected elsewhere. */
@@ -132,8 +132,8 @@ class CollectedHistogram extends Histogram {
   }
 
   /**
-   * The library calls this method to print a histogram. The inherited one would print counts of its own,
-   * which are zero.
+   * The library calls this method to print a histogram. The inherited method would print the library's own
+   * counts, which are zero.
    */
   getForPromString(): ReturnType<Histogram['get']> {
     return this.get()

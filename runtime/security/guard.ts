@@ -26,19 +26,20 @@ interface GuardOptions {
 export interface Guard {
   /** Login and access list for this process's sessions with the coordinators. */
   readonly tree: TreeAccess
-  /** Checks logins with passwords; null: there are none. */
+  /** Checks logins with passwords. Null if passwords are not used. */
   readonly logins: Logins | null
   /**
-   * Checks logins with certificates; null: there are none. If `logins` is null as well, no login is needed.
+   * Checks logins with certificates. Null if certificates are not used. If `logins` is also null, no login is
+   * needed.
    */
   readonly certificates: Certificates | null
   readonly users: Users | null
 }
 
 /**
- * Chooses the rules. A secret takes precedence over certificates.
- * @param former - the secret that may still protect the tree.
- * @throws others would not accept this process as a member of the cluster.
+ * Chooses the access rules. A secret takes precedence over certificates.
+ * @param former - the previous secret, which may still protect the tree.
+ * @throws if other processes would not accept this process's certificate as that of a cluster member.
  */
 export function guardOf({ secret, former = null, tls, logger }: GuardOptions): Guard {
   const tree = treeAccess(secret, former)
@@ -55,7 +56,8 @@ export function guardOf({ secret, former = null, tls, logger }: GuardOptions): G
 const SESSION_TIMEOUT_MS = 10_000
 
 /**
- * Opens a session that follows the users, for a process without a lasting session. Null: there are no users.
+ * Opens a session that keeps the list of users up to date, for a process that has no other long-lived
+ * session. Returns null if the cluster has no users.
  */
 export function followUsers(
   { users }: Guard,

@@ -1,4 +1,4 @@
-/** Proofs between processes of a cluster with a secret, on native and peer connections. */
+/** Authentication between the processes of a cluster that has a secret, on native and peer connections. */
 import { pbkdf2Sync } from 'node:crypto'
 import { MEMBER } from '../../protocol/access.ts'
 import { ITERATIONS_MIN, recordOf, type UserDirectory } from '../../protocol/scram.ts'
@@ -12,9 +12,9 @@ interface LinkSecret {
 }
 
 export interface LinkProof {
-  /** The login for connections to others. */
+  /** The credentials for outgoing connections. */
   readonly credentials: Credentials
-  /** The check of connections from others. */
+  /** The authentication of incoming connections. */
   readonly gate: GateOptions
 }
 
@@ -28,8 +28,8 @@ export const memberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Cre
 })
 
 /**
- * Makes the login and the check for one process.
- * @param users - users that may connect as well; null: none.
+ * Builds one process's credentials and its check of incoming connections.
+ * @param users - users that may also connect, or null for none.
  * @example
  * const transport = await openTcp({ self: 'n1', ...linkProof(secret, users), ... })
  */
@@ -47,7 +47,7 @@ export function linkProof(secret: LinkSecret, users: UserDirectory | null): Link
   return { credentials, gate: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
 }
 
-/** Warns that the broker decides about access if it carries the links. */
+/** Logs a warning if the links run over nats, because the broker then controls access. */
 export function noteBroker(transport: string, logger: Logger): void {
   if (transport !== 'tcp')
     logger.warn(

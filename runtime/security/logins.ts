@@ -1,9 +1,9 @@
 /**
- * Checks names and passwords that arrive in plain text (AUTH of Redis, HTTP Basic). A right password is
- * accepted at once, and a wrong one refused after a second. A check takes tens of milliseconds of processor
- * time, so few run at a time. Their order decides who can log in while others guess: the network with the
- * fewest wrong logins comes first. A user with an address of their own therefore waits for at most one check
- * of each other address, however many there are and however often they try.
+ * Checks names and passwords that arrive in plain text (Redis AUTH, HTTP Basic). A correct password is
+ * accepted at once, and a wrong one is refused after a second. A check takes tens of milliseconds of CPU
+ * time, so only a few run at a time. The network with the fewest failed logins is served first, so that
+ * password guessing cannot lock users out. A user with an address of their own waits for at most one check
+ * per other address, however often those addresses try.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,17 +16,21 @@ import { isPasswordOf, NOBODYS_RECORD } from './passwords.ts'
 /** Time from a login to its refusal. It is the same for a name that does not exist. */
 const REFUSAL_MS = 1_000
 /**
- * Unanswered logins of one network. Passwords that were right before are accepted at once and do not count.
+ * Maximum number of pending logins per network. A password that was already verified is accepted at once, and
+ * does not count.
  */
 const PENDING_PER_NETWORK_MAX = 16
-/** Checks at a time. Each occupies one of four threads, and the disk needs the others. */
+/**
+ * Maximum number of concurrent checks. Each occupies one of Node's four pool threads, and disk I/O needs the
+ * others.
+ */
 const CHECKS_MAX = 2
 /**
- * Networks whose wrong logins are remembered. The one whose last wrong login is the oldest is forgotten
- * first.
+ * Maximum number of networks whose failed logins are remembered. The network with the oldest last failure is
+ * forgotten first.
  */
 const WRONG_NETWORKS_MAX = 10_000
-/** Longest name in the log. */
+/** A user name is cut to this length in the log. */
 const NAME_SHOWN = 64
 const PASSWORD_LENGTH_MAX = 1024
 
@@ -47,38 +51,38 @@ export type LoginResult = Principal | 'refused' | 'busy'
 
 interface LoginsOptions {
   readonly users: UserDirectory
-  /** The password of the user `member`, as which processes of the cluster log in. */
+  /** The password of the user `member`, which the cluster's processes use to log in. */
   readonly memberPassword: string
   readonly logger: Logger
-  /** Default: 1000. */
+  /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
 }
 
 /** A login that waits for its check. */
 interface WaitingLogin {
-  /** Number of wrong logins of its network, and of waiting ones before this one. */
+  /** Priority; lower is served first. It counts the failed and the pending logins of this login's network. */
   readonly rank: number
   readonly begin: () => void
 }
 
 export class Logins {
   readonly #options: LoginsOptions
-  /** Key for fingerprints of passwords, which are useless outside of this process. */
+  /** Random key for password fingerprints, so that they are useless outside this process. */
   readonly #key = randomBytes(32)
   readonly #verified = new WeakMap<Principal, Buffer>()
   readonly #member: Buffer
   /**
-   * Checks in progress. A client may open many connections at a time, and its password is checked once for
-   * each network.
+   * Checks in progress, by network and password. If a client opens many connections at once, they share one
+   * check.
    */
   readonly #underWay = new Map<string, Promise<LoginResult>>()
   /** Unanswered logins by network. */
   readonly #pending = new Map<string, number>()
-  /** Wrong logins since the last right one, by network. */
+  /** Failed logins since the last successful one, by network. */
   readonly #wrong = new Map<string, number>()
   /**
-   * Waiting logins, the newest last. The listeners limit their number: they limit connections without a
-   * login.
+   * Waiting logins, the newest last. Their number is bounded, because the listeners limit unauthenticated
+   * connections.
    */
   readonly #waitingLogins: WaitingLogin[] = []
   #checks = 0
@@ -161,8 +165,8 @@ export class Logins {
   }
 
   /**
-   * Lets the next login begin. Among equal ranks the newest comes first, so that a crowd before it does not
-   * delay it.
+   * Starts the check of the login with the lowest rank. On a tie the newest goes first, so that a backlog of
+   * older attempts does not delay it.
    */
   #beginNextCheck(): void {
     if (this.#checks >= CHECKS_MAX || this.#waitingLogins.length === 0) return

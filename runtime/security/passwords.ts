@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 import { ITERATIONS, recordOf, type ScramRecord } from '../../protocol/scram.ts'
 import { NODE_SCRAM } from '../../transport/node-scram.ts'
 
-/** Runs in a thread, so that the event loop goes on. */
+/** Runs PBKDF2 in a pool thread, so that it does not block the event loop. */
 const derive = promisify(pbkdf2)
 
 const SALT_BYTES = 16

@@ -8,24 +8,23 @@ import { inspect } from 'node:util'
 
 const BYTES_MIN = 16
 const BYTES_MAX = 4096
-/** Rights to read or write for the group or for all others. */
+/** The file mode bits that let the group or other accounts read or write. */
 const OPEN_TO_OTHERS = 0o066
 const SHOWN = '[secret]'
 
-/** Hides its content in logs and in JSON. */
+/** The keys that are derived from the cluster's secret. Logs and JSON show only a placeholder. */
 export class ClusterSecret {
-  /** Key for the proofs on native and peer connections. */
+  /** Key for authentication on native and peer connections. */
   readonly linkKey: Uint8Array
   /**
-   * Key for the salts of unknown names. All servers have the same, so that comparing two of them does not
-   * reveal which names exist.
+   * Key for the fake salts of unknown user names. All servers use the same key, so comparing their answers
+   * does not reveal which names exist.
    */
   readonly unknownUsersKey: Uint8Array
   /** Password of the digest user `catenary` at the coordinators. */
   readonly coordinatorPassword: string
   /**
-   * Password of the user `member` at http listeners. Whoever overhears it can read these pages, and do
-   * nothing else.
+   * Password of the user `member` at http listeners. An eavesdropper who learns it can only read those pages.
    */
   readonly httpPassword: string
 
@@ -48,7 +47,7 @@ export class ClusterSecret {
 
 /**
  * Reads `--secret-file`, without white space around the secret.
- * @throws the file is missing, its content too short, or others on this machine may read it. The message says
+ * @throws if the file is missing, its content is too short, or other accounts may read it. The message says
  * what to do.
  * @example
  * const secret = readSecretFile('cluster.secret')

@@ -18,7 +18,9 @@ import type { Logger } from '../logger.ts'
 export interface TlsFiles {
   readonly cert: string
   readonly key: string
-  /** Certificates of those who sign the others' certificates. Null: those that Node.js trusts. */
+  /**
+   * The CA certificates that peers' certificates are checked against. Null means those that Node.js trusts.
+   */
   readonly ca: string | null
   /** Whether every client needs a certificate. */
   readonly mutual: boolean
@@ -29,7 +31,7 @@ const HANDSHAKE_TIMEOUT_MS = 5000
 const DAY_MS = 86_400_000
 const WARN_DAYS = 14
 
-/** Hides its content in logs and in JSON. */
+/** The TLS certificates and key of this process. Logs and JSON show only a placeholder. */
 export class NodeTls implements ListenerTls {
   readonly mutual: boolean
   readonly #files: TlsFiles
@@ -53,7 +55,7 @@ export class NodeTls implements ListenerTls {
     this.#daily = setInterval(() => this.#warnOfExpiry(), DAY_MS).unref()
   }
 
-  /** Loads the files now and at every SIGHUP. Null: this process does not use TLS. */
+  /** Loads the files now and at every SIGHUP. Returns null if this process does not use TLS. */
   static of(files: TlsFiles | null, logger: Logger): NodeTls | null {
     if (files === null) return null
     const tls = new NodeTls(files, logger)
@@ -64,8 +66,9 @@ export class NodeTls implements ListenerTls {
   readonly #onHangup = () => this.reload()
 
   /**
-   * Makes OU=member the sign of processes of the cluster: from now on, dialled processes must have it.
-   * @throws this process does not have it itself.
+   * Identifies the cluster's processes by OU=member in their certificates. From now on, every process that we
+   * dial must have it.
+   * @throws if this process's own certificate lacks it.
    */
   relyOnUnit(): void {
     this.#reliesOnUnit = true
@@ -84,7 +87,7 @@ export class NodeTls implements ListenerTls {
   /** Returns the options for dialling. Call it for each connection. */
   readonly dial = (): TlsOptions => this.#pem
 
-  /** Returns the options for a listener, which then has to be given to `tend`. */
+  /** Returns the options for a TLS server. Pass that server to `tend` afterwards. */
   serverOptions(): TlsServerOptions {
     return {
       ...this.#contextOptions(),
@@ -94,7 +97,7 @@ export class NodeTls implements ListenerTls {
     }
   }
 
-  /** Gives a listener newer certificates when there are some, and logs failed handshakes. */
+  /** Registers a TLS server, so that it gets reloaded certificates and its failed handshakes are logged. */
   tend(server: TlsServer): void {
     this.#servers.add(server)
     const refused = closedLines(this.#logger, 'connection closed: no TLS')
@@ -165,7 +168,7 @@ export class NodeTls implements ListenerTls {
 
 const bufferOf = (pem: string | Uint8Array | undefined): Buffer => Buffer.from(pem ?? '')
 
-/** @throws a file is wrong. The message names it, and never contains its content. */
+/** @throws if a file is invalid. The message names the file, and never contains its content. */
 function load({ cert, key, ca, mutual }: TlsFiles): TlsOptions {
   if (mutual && ca === null)
     throw new Error('--tls-mutual: name by --tls-ca who signs the certificates of others')

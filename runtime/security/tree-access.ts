@@ -1,25 +1,29 @@
 /**
- * Access to the cluster's znodes below `/catenary`. Without a secret, everybody who reaches a coordinator has
- * it. With one, it needs the secret. This uses ZooKeeper's own means, so that it also works with Apache
- * ZooKeeper: the digest user `catenary`, whose password is derived from the secret, and access lists that
- * name nobody else.
+ * Access to the cluster's znodes below `/catenary`. Without a secret, every client of the coordinators has
+ * access. With a secret, only clients that know it do. This uses standard ZooKeeper features, so it also
+ * works with Apache ZooKeeper: the digest user `catenary`, whose password is derived from the secret, and
+ * ACLs that name only that user.
  */
 import type { CoordinatorOptions } from '../../client/coordinator/api.ts'
 import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
 import { PERMS } from '../../protocol/zookeeper/ops.ts'
 import type { Id } from '../../protocol/zookeeper/records.ts'
 
-/** The part of the cluster's secret that opens the tree. */
+/** The part of the cluster's secret that gives access to the tree. */
 export interface TreeSecret {
   readonly coordinatorPassword: string
 }
 
-/** Logins and access list for sessions of members and of the operator's tools; empty: no protection. */
+/**
+ * Logins and ACL for the sessions of the cluster's processes and the operator's tools. Empty means no
+ * protection.
+ */
 export type TreeAccess = Pick<CoordinatorOptions, 'auth' | 'acl'>
 
 /**
- * Makes login and access list from a secret.
- * @param former - the previous secret. Znodes that it protects can be read, and get the new one.
+ * Derives the login and the ACL from a secret.
+ * @param former - the previous secret. Znodes that it protects stay accessible, so that their ACLs can be
+ * changed to the new secret.
  * @example
  * const client = coordinator({ servers, ...treeAccess(secret) }) // only the cluster can open what it creates
  */

@@ -22,7 +22,7 @@ const BASE64_LENGTH_MAX = 199
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
-/** Says why a name is not allowed; null: it is. */
+/** Returns the reason why a user name is not allowed, or null if it is allowed. */
 export function problemOfName(name: string): string | null {
   if (name === MEMBER.name) return `${name} is what the servers of the cluster are called`
   return NAME.test(name)
@@ -46,7 +46,7 @@ const bytes = v.pipe(
   v.transform((text) => Buffer.from(text, 'base64')),
 )
 const userSchema = v.object({
-  // One grant that cannot be read refuses the whole user.
+  // If one grant is invalid, the whole user is rejected.
   grants: v.pipe(v.array(grant), v.maxLength(GRANTS_MAX)),
   salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
   iterations: v.pipe(count, v.minValue(ITERATIONS_MIN), v.maxValue(ITERATIONS_MAX)),
@@ -54,7 +54,7 @@ const userSchema = v.object({
   serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
 })
 
-/** @returns null if the text holds no user. */
+/** Parses a user's znode. Returns null if it is invalid. */
 export function userFromJson(json: string): UserZnode | null {
   const user = parseJson(userSchema, json)
   if (user === null) return null

@@ -1,6 +1,6 @@
 /**
- * The users of the cluster, as the coordinators have them. While no coordinator answers, the last known state
- * counts.
+ * A copy of the cluster's users, kept up to date from the coordinators. While no coordinator answers, the
+ * last known state is used.
  */
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import type { Grant, Principal } from '../../protocol/access.ts'
@@ -27,7 +27,7 @@ class User implements Principal {
     this.name = name
     this.grants = grants
     this.record = record
-    this.generation = Buffer.from(record.salt).toString('base64url') // drawn anew with each password
+    this.generation = Buffer.from(record.salt).toString('base64url') // the salt is new for each password
   }
 
   hasPasswordOf({ record }: UserZnode): boolean {
@@ -39,7 +39,9 @@ class User implements Principal {
   }
 }
 
-/** The change that connections of a user must follow. `gone`: they have to log in again. */
+/**
+ * A change that affects a user's connections: new grants, or `gone`, which means that they must log in again.
+ */
 type UserChange = 'grants' | 'gone'
 
 export class Users implements UserDirectory {
@@ -62,7 +64,7 @@ export class Users implements UserDirectory {
     return user === undefined ? null : { ...user.record, principal: user }
   }
 
-  /** Whether all users are known that the coordinators had when they were asked. */
+  /** Whether all users have been read from the coordinators. */
   isComplete(): boolean {
     return this.#hasNames && this.#awaited.size === 0
   }
@@ -79,7 +81,8 @@ export class Users implements UserDirectory {
   }
 
   /**
-   * Follows the users in this session instead of the one before. The last known state stays until it changes.
+   * Watches the users through this session instead of the previous one. The last known state is kept until it
+   * changes.
    */
   follow(client: CoordinatorClient): void {
     this.#stop()
@@ -114,7 +117,9 @@ export class Users implements UserDirectory {
     }
   }
 
-  /** Reads the znode of a user. One without valid content locks the user out, which may be its purpose. */
+  /**
+   * Updates a user from the content of its znode. Invalid content locks the user out, which may be intended.
+   */
   learn(name: string, json: string): void {
     const znode = problemOfName(name) === null ? userFromJson(json) : null
     if (znode === null) {

@@ -4,8 +4,8 @@ import { dirname } from 'node:path'
 import { syncDirectory } from './wal/segments.ts'
 
 /**
- * Replaces a file, durably on return. Whenever the power fails, the whole old content or the whole new
- * content is there.
+ * Replaces a file atomically, and makes it durable before returning. After a power cut, the file has either
+ * all of its old content or all of its new content.
  */
 export function writeFileAtomically(path: string, content: string): void {
   const temporary = writeTemporary(path, content)
@@ -17,8 +17,9 @@ export function writeFileAtomically(path: string, content: string): void {
 const SECTOR_BYTES = 512
 
 /**
- * Replaces a file of JSON with the guarantee of `writeFileAtomically`. A short text is padded with spaces to
- * one sector, and later ones overwrite it in place. That takes one quick sync instead of two slow ones.
+ * Replaces a JSON file with the same guarantee as `writeFileAtomically`. A short text is padded with spaces
+ * to one sector, so that later writes can overwrite it in place. That takes one fast sync instead of two slow
+ * ones.
  */
 export function writeJsonAtomically(path: string, content: unknown): void {
   const json = JSON.stringify(content)
@@ -30,7 +31,8 @@ export function writeJsonAtomically(path: string, content: unknown): void {
 }
 
 /**
- * Creates a file with its content at once. No reader ever sees it half-written. @returns false if it exists.
+ * Creates a file atomically, so that no reader sees it half-written. Returns false if the file already
+ * exists.
  */
 export function createFileAtomically(path: string, content: string): boolean {
   const temporary = writeTemporary(path, content)

@@ -16,7 +16,7 @@ import { closeToOthers } from './private-files.ts'
  * entry does when it is applied: an older version then refuses the directory.
  */
 const FORMAT = 2
-/** The format of 0.2.0. Version 0.1.0 wrote the same number, but did not write its version beside it. */
+/** The format of release 0.2.0. Release 0.1.0 wrote the same number, but no `version` field. */
 const FORMAT_OLD = 1
 
 /** The fields of `identity.json` that every format has, past and future. */
@@ -30,15 +30,17 @@ const identitySchema = lenientObject({
   id: v.string(),
   /** The cluster that the data belongs to; null until the process has joined one. */
   clusterId: v.nullable(v.string()),
-  /** A random id, drawn when the directory is created. It tells an emptied directory from the old one. */
+  /**
+   * A random id, chosen when the directory is created. It distinguishes a wiped directory from the old one.
+   */
   dataId: v.string(),
-  /** The newest incarnation used; 0: none. */
+  /** The newest incarnation used, or 0 if there was none. */
   incarnation: v.pipe(v.number(), v.safeInteger('a whole number')),
-  /** Version of the program that used the directory last. Absent: 0.1.0 or older. */
+  /** The release that last used the directory. Absent for 0.1.0 or older. */
   version: ifValid(v.string()),
 })
 
-/** A data directory with the expected identity, used by this process alone. */
+/** A data directory whose identity has been checked, and which this process has locked. */
 export interface DataDirectory {
   readonly path: string
   readonly dataId: string
@@ -46,11 +48,11 @@ export interface DataDirectory {
   /** Whether the directory still has an older format, so that the version that wrote it can open it. */
   readonly isOutdated: boolean
   /**
-   * Records durably, the first time, which cluster the data belongs to.
-   * @throws {Error} it belongs to another one: to serve it there would mix the data of two clusters.
+   * Binds the data to this cluster durably, if it is not bound yet.
+   * @throws {Error} if the data belongs to another cluster, because the data of two clusters must never mix.
    */
   adoptCluster(clusterId: string): void
-  /** Gives the data to another cluster, durably. Only an operator's command may do this. */
+  /** Binds the data to another cluster, durably. Only an operator's command may do this. */
   moveToCluster(clusterId: string): void
   /**
    * Returns a number greater than every earlier one of this directory, and at least `Date.now()`. It is
@@ -58,10 +60,10 @@ export interface DataDirectory {
    */
   nextIncarnation(): Incarnation
   /**
-   * Runs a function that opens the data, and then records durably that this version has used them last. The
-   * directory gets the present format first, because that function may write.
+   * Runs a function that opens the data, and then records durably that this release used it last. The
+   * directory is marked with the current format first, because the function may write.
    *
-   * @throws what `read` throws. If another version has used the data last, the message names it.
+   * @throws any error of `read`. If another release used the data last, the message names that release.
    */
   read<Result>(read: () => Result): Result
   /** Releases the lock. */
@@ -73,11 +75,11 @@ export interface DataDirectory {
  * over. Other accounts of the machine lose all rights to the directory.
  *
  * @param options.id - for example `n1`; another server's directory is refused.
- * @param options.logger - hears if other accounts keep rights that this process may not take away.
- * @param options.isTooOld - looks into a directory of an older format without changing it, and tells whether
+ * @param options.logger - gets a warning if other accounts' permissions cannot be removed.
+ * @param options.isTooOld - inspects a directory of an older format without changing it, and tells whether
  * this version would misread it.
- * @throws {Error} another process uses it, or it is another server's, another kind's, damaged, too old or too
- * new. Its files are then as they were.
+ * @throws {Error} if the directory is in use, belongs to another server or kind of process, or is corrupt,
+ * too old or too new. Its files are then unchanged.
  *
  * @example
  * const data = openDataDirectory({ path: 'data/n1', kind: 'server', id: 'n1' })
@@ -180,7 +182,7 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   nextIncarnation(): Incarnation {
-    // The clock makes the number greater than those of a directory that was emptied.
+    // Using the clock keeps the number increasing even after the directory was wiped.
     const incarnation = Math.max(Date.now(), this.#identity.incarnation + 1)
     this.#update({ ...this.#identity, incarnation })
     return asIncarnation(incarnation)
@@ -239,10 +241,7 @@ function readText(file: string): string {
   }
 }
 
-/**
- * Says what to do about files that another account has written, such as root. Returns nothing if they are our
- * own.
- */
+/** Returns advice if the file belongs to another account, such as root. Otherwise returns an empty string. */
 function foreignOwner(file: string): string {
   const { uid } = fs.statSync(file)
   const own = process.geteuid?.() ?? uid
@@ -251,7 +250,10 @@ function foreignOwner(file: string): string {
     : `. It belongs to account ${uid}, and this process runs as ${own}: \`chown -R\` the directory`
 }
 
-/** Refuses a directory with files but without an identity: they are somebody's, or the identity was lost. */
+/**
+ * Refuses a directory that has files but no identity. The files belong to something else, or the identity was
+ * lost.
+ */
 function refuseForeignFiles(path: string): void {
   const found = fs
     .readdirSync(path)

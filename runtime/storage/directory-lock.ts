@@ -4,14 +4,11 @@ import * as v from 'valibot'
 import { type Parsed, parseJson } from '../../protocol/json.ts'
 import { createFileAtomically, writeFileAtomically } from './atomic-file.ts'
 
-/**
- * The process that holds the lock. Its pid may belong to another process later, so its start time counts,
- * too.
- */
+/** The process that holds the lock. Its start time is stored too, because a pid can be reused. */
 type Holder = Parsed<typeof holderSchema>
 const holderSchema = v.object({
   pid: v.number(),
-  /** Boot id and start time in clock ticks (Linux); null if the system does not tell. */
+  /** Boot id and start time in clock ticks (Linux), or null if the system does not report them. */
   started: v.nullable(v.string()),
 })
 
@@ -23,7 +20,8 @@ const ATTEMPTS_MAX = 20
 
 /**
  * Locks a data directory for this process. The lock of a process that no longer runs is taken over at once.
- * Limit: processes that do not see each other's pids, as in two containers on one volume, are not kept apart.
+ * The lock does not work between processes that cannot see each other's pids, such as two containers on one
+ * volume.
  *
  * @throws {Error} naming the process that holds it.
  */
@@ -86,8 +84,8 @@ function isRunning(holder: Holder): boolean {
 }
 
 /**
- * Returns when a process started, so that a reused pid is recognised. Null if there is no process or the
- * system does not tell.
+ * Returns when a process started, so that a reused pid is recognised. Returns null if there is no such
+ * process, or the system does not report it.
  */
 function startOf(pid: number): string | null {
   try {
@@ -95,7 +93,7 @@ function startOf(pid: number): string | null {
     // The second field is the program's name in parentheses, which may contain spaces and parentheses itself.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     const boot = fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
-    // A killed process that its parent has not waited for yet (state Z) holds nothing.
+    // A zombie (state Z) is dead, although its parent has not reaped it yet.
     return fields[0] === 'Z' || fields[19] === undefined ? null : `${boot}:${fields[19]}`
   } catch {
     return null
@@ -110,7 +108,9 @@ function read(path: string): string | null {
   }
 }
 
-/** Returns null for a file that is no lock. It is treated like a dead process's. */
+/**
+ * Parses a lock file, or returns null if it is invalid. An invalid lock is treated as that of a dead process.
+ */
 function parse(content: string | null): Holder | null {
   return content === null ? null : parseJson(holderSchema, content)
 }

@@ -8,7 +8,10 @@ export interface DiskSpace {
   readonly reserveBytes: number
 }
 
-/** This is one segment of the log. Chains that a server already serves go on until the disk refuses. */
+/**
+ * The reserve is the size of one log segment. Chains that a server already has keep writing until the disk is
+ * full.
+ */
 const RESERVE_BYTES = 64 * 1024 * 1024
 
 export function diskSpaceAt(path: string): DiskSpace {
@@ -16,7 +19,7 @@ export function diskSpaceAt(path: string): DiskSpace {
   return { freeBytes: bavail * bsize, reserveBytes: RESERVE_BYTES }
 }
 
-/** Whether next to nothing is free. A disk that cannot be asked does not count as full. */
+/** Whether almost no space is free. If the free space cannot be read, the disk does not count as full. */
 export function isDiskFull(path: string): boolean {
   try {
     return diskSpaceAt(path).freeBytes < PROBE_BYTES
@@ -25,12 +28,12 @@ export function isDiskFull(path: string): boolean {
   }
 }
 
-/** LMDB writes a quarter of this to begin a store. */
+/** The space needed to create a store. LMDB writes a quarter of this at first. */
 const PROBE_BYTES = 256 * 1024
 
 /**
- * Writes a little and deletes it again, before a store is created. LMDB maps its files: if it cannot write
- * the first pages, a signal ends the process without a word.
+ * Checks that there is room for a new store, by writing and deleting a small file. LMDB memory-maps its
+ * files. If it cannot write its first pages, a signal kills the process without any message.
  *
  * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
  */

@@ -1,4 +1,4 @@
-/** The data are not damaged, but another version of the program has written them. */
+/** The data is not corrupt, but was written by another release, in a format that this release cannot read. */
 export class FormatError extends Error {
   constructor(what: string, format: number, read: string) {
     super(

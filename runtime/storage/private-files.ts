@@ -5,17 +5,18 @@ import { join } from 'node:path'
 /** All rights of the group and of the other accounts. */
 const OTHERS = 0o077
 
-/** Makes every file that this process and its children create from now on belong to its account alone. */
+/**
+ * Sets the umask, so that only this account can access the files that this process and its children create.
+ */
 export function writePrivately(): void {
   process.umask(OTHERS)
 }
 
 /**
- * Takes all rights to a file, or to a directory and its content, from other accounts. Links are not followed:
- * whoever planted one could choose whose file loses its rights.
+ * Removes other accounts' permissions from a directory and its content. Symbolic links are not followed,
+ * because an attacker could plant one to change the permissions of another file.
  *
- * @returns null, or why other accounts keep some rights: the file system or the owner does not allow the
- * change.
+ * @returns null on success, or a warning if the file system or the file's owner does not allow the change.
  */
 export function closeToOthers(path: string): string | null {
   try {

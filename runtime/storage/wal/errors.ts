@@ -1,4 +1,6 @@
-/** The log is damaged where data may have been acknowledged. The process must not go on with it. */
+/**
+ * The log is corrupt in a part that may have been acknowledged. The process must not continue with this log.
+ */
 export class WalCorruptError extends Error {
   readonly file: string
   readonly offset: number
@@ -28,8 +30,8 @@ export class WalForeignError extends Error {
 }
 
 /**
- * A write or sync of the log has failed. Nothing becomes durable after it, because a failed fsync must never
- * be tried again.
+ * A write or sync of the log has failed. Nothing becomes durable after that, because it is unsafe to retry a
+ * failed fsync.
  */
 export class WalFailedError extends Error {
   constructor(directory: string, cause: unknown) {

@@ -4,30 +4,33 @@
 // - record: vouches(1 bit) length(31 bits), the same four bytes ^ salt(u32), crc(u32) type(u8)
 //   payload(length)
 //
-// A record that *vouches* says that everything before it was on the disk when it was written. So if something
-// before it is broken, that is damage. The records of one unsynced write may reach the disk in any order, so
-// only the first of them vouches (see replay.ts).
+// A record that *vouches* guarantees that everything before it was durable when it was written. So an invalid
+// record before it is corruption, not a torn write. The records of one unsynced write may reach the disk in
+// any order, so only the first of them vouches (see replay.ts).
 //
 // Numbers are little-endian. The salt is random for each log and is part of every checksum, so a payload that
-// contains log bytes (a client may store anything) is never taken for a record. The length has a check of its
-// own, so that a scan for the next valid record costs a comparison for each byte, not a checksum.
+// contains log bytes (a client may store anything) is never mistaken for a record. The length has a check of
+// its own, so that a scan for the next valid record costs a comparison for each byte, not a checksum.
 import { crc32 } from 'node:zlib'
 import { FormatError } from '../format-error.ts'
 import { WalCorruptError, WalForeignError } from './errors.ts'
 
 const MAGIC = Buffer.from('CATENWAL', 'latin1')
 /**
- * Raise it whenever the old version would misread a record of the new one, even if only its payload has
- * changed.
+ * The format of a segment. Raise it whenever an older release would misread a new record, even if only the
+ * payload has changed.
  */
 export const FORMAT_VERSION = 4
-/** This version is still read, but not written. None of its records says whether it vouches, and all do. */
+/**
+ * An old format that is still read, but no longer written. It has no `vouches` bit, and all its records count
+ * as vouching.
+ */
 export const FORMAT_VERSION_OLD = 2
 const FIXED_HEADER_BYTES = 26
 const OWNER_BYTES_MAX = 512
 
 export const RECORD_HEADER_BYTES = 13
-/** A longer payload is a sign of damage. */
+/** A record that claims a longer payload is corrupt. */
 export const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
 
 const VOUCHES = 0x8000_0000
@@ -115,7 +118,10 @@ function encodeLength(target: Buffer, offset: number, length: number, salt: numb
   target.writeUInt32LE((length ^ salt) >>> 0, offset + 4)
 }
 
-/** Makes the record at `offset` vouch for all before it, which is known only when it is written. */
+/**
+ * Sets the `vouches` bit of the record at `offset`. Only at write time is it known whether all earlier
+ * records are durable.
+ */
 export function makeVouch(target: Buffer, offset: number, salt: number): void {
   encodeLength(target, offset, (target.readUInt32LE(offset) | VOUCHES) >>> 0, salt)
 }

@@ -10,12 +10,12 @@ import {
 } from './format.ts'
 import { listSegments, type Segment } from './segments.ts'
 
-/** A record that was read back. The payload is the receiver's own copy. */
+/** A record that was read from the log. The payload is a copy, which the caller may keep. */
 export interface WalRecord {
   /** A number from 0 to 255, chosen by the user of the log. */
   readonly type: number
   readonly payload: Uint8Array
-  /** The first record ever appended has 1, and each further one the next number. */
+  /** The record's position in the log. Positions are consecutive, starting at 1. */
   readonly position: number
 }
 
@@ -33,11 +33,11 @@ export interface TornTail {
   readonly bytes: number
 }
 
-/** Tells the writer where to go on. */
+/** Where the log ends, so that the writer can continue there. */
 export interface LogEnd {
   readonly segments: readonly Segment[]
   readonly lastPosition: number
-  /** Valid length of the last segment; 0: there is no segment. */
+  /** Valid length of the last segment, or 0 if there is no segment. */
   readonly lastBytes: number
   readonly tornTail: TornTail | null
 }
@@ -45,17 +45,17 @@ export interface LogEnd {
 /**
  * Yields every record in order, and returns where the log ends.
  *
- * What follows the last valid record is one of these:
- * - Zeros: room for further records.
- * - A torn end, which is cut: bytes that are no record, with no valid record after them. A crash during a
- *   write leaves them.
- * - Damage, with which the process must not go on: another segment follows, or a later record vouches for
- *   everything before it. Then the broken bytes had been on the disk, and may have been acknowledged.
+ * The last valid record is followed by one of these:
+ * - Zeros: preallocated space for further records.
+ * - A torn tail, which is truncated: invalid bytes with no valid record after them. A crash during a write
+ *   leaves them.
+ * - Corruption, which is fatal: invalid bytes that are followed by another segment, or by a record that
+ *   vouches for everything before it. Those bytes were once durable, and may have been acknowledged.
  *
- * A valid record that does not vouch may follow, because only the first record of a write does. A power cut
- * may leave some sectors of the last write unwritten, that is, zero, and later ones written. That is a torn
- * end, too, and the whole write is cut. But if a record is broken although none of its sectors is missing, it
- * is damage. So it is if the log was closed, which leaves no zeros at the end.
+ * Invalid bytes may also be followed by valid records that do not vouch, because only the first record of a
+ * write vouches. A power cut may leave some sectors of the last write unwritten (zero) and later ones
+ * written. That is also a torn tail, and the whole write is truncated. But it is corruption if the invalid
+ * record has no unwritten sector, or if the log was closed cleanly, which leaves no zeros at the end.
  *
  * @throws {WalCorruptError} naming file and offset. {@link WalForeignError} for another owner's segments.
  */
@@ -97,7 +97,10 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
   return { segments, lastPosition: position, lastBytes, tornTail }
 }
 
-/** Returns null if only zeros follow the last record. */
+/**
+ * Classifies the bytes after the last valid record. Returns the torn tail, or null if they are all zeros.
+ * Throws if they are corrupt.
+ */
 function checkEnd(
   bytes: Buffer,
   { file, offset }: { readonly file: string; readonly offset: number },
@@ -133,7 +136,7 @@ function writtenEnd(bytes: Buffer): number {
 function hasUnwrittenSector(bytes: Buffer, from: number, to: number): boolean {
   for (let start = from; start < to; ) {
     const end = (Math.floor(start / SECTOR_BYTES) + 1) * SECTOR_BYTES
-    if (end > to) return false // the valid record begins in this one, so it was written
+    if (end > to) return false // the valid record begins in this sector, so it was written
     if (bytes.subarray(start, end).every((byte) => byte === 0)) return true
     start = end
   }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { WalCorruptError } from './errors.ts'
 import { encodeSegmentHeader, FORMAT_VERSION } from './format.ts'
 
-/** Zeros are written in pieces of this size, as soon as fewer are left. */
+/** Space is preallocated with zeros in pieces of this size, whenever less than this is left. */
 const RESERVE_BYTES = 256 * 1024
 const ZEROS = Buffer.alloc(RESERVE_BYTES)
 const write = promisify(
@@ -31,13 +31,13 @@ export interface OpenSegment extends Segment {
   reservedBytes: number
 }
 
-/** Draws the salt of a log. All its segments carry the same one. */
+/** Returns a random salt for a new log. All segments of a log have the same salt. */
 export const newSalt = () => randomInt(1, 0xffffffff)
 
 const NAME = /^(\d{8,})\.wal$/
 const fileName = (number: number) => `${String(number).padStart(8, '0')}.wal`
 
-/** Lists the segments in order, and removes what a crash during a creation has left. */
+/** Lists the segments in order, and deletes temporary files that a crash has left. */
 export function listSegments(directory: string): { number: number; file: string }[] {
   const found: { number: number; file: string }[] = []
   for (const name of fs.readdirSync(directory)) {
@@ -57,7 +57,7 @@ export function listSegments(directory: string): { number: number; file: string 
 
 /**
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
- * a power cut it is either whole or absent. The caller must have synced the segment before it.
+ * a power cut it is either whole or absent. The caller must have synced the previous segment.
  */
 export function createSegment(
   directory: string,
@@ -81,8 +81,8 @@ export function createSegment(
 }
 
 /**
- * Opens a segment to write after its records, and cuts it there first. It is synced in any case: the records
- * of a killed process can be read from the page cache even if they have never reached the disk.
+ * Opens a segment for appending, and truncates it after its valid records. It is always synced, because the
+ * records of a killed process may be only in the page cache.
  */
 export function reopenSegment(segment: Segment, validBytes: number): OpenSegment {
   const fd = fs.openSync(segment.file, 'r+')
@@ -95,12 +95,13 @@ export const needsReserve = (segment: OpenSegment): boolean =>
   segment.reservedBytes - segment.bytes < RESERVE_BYTES
 
 /**
- * Writes zeros ahead of the records. Records that overwrite them are synced without a change of the file's
- * length in the journal of the file system: 1.5 times as many syncs a second, with two thirds of the
- * CPU time. `ftruncate` alone gains little, because it allocates no blocks.
+ * Preallocates space by writing zeros ahead of the records. A record that overwrites zeros does not change
+ * the file's length, so its sync needs no update of the file system's journal. That gives 1.5 times as many
+ * syncs per second, with two thirds of the CPU time. `ftruncate` alone gains little, because it allocates no
+ * blocks.
  *
- * A thread does the writing, because a write that makes a file longer waits for a running commit. Until it is
- * done, nobody may write after `reservedBytes`.
+ * The zeros are written in a pool thread, because a write that extends a file waits for a running commit.
+ * Until this resolves, nothing may be written beyond `reservedBytes`.
  */
 export async function reserve(segment: OpenSegment): Promise<void> {
   const from = Math.max(segment.reservedBytes, segment.bytes)
@@ -119,7 +120,8 @@ export function cutReserve(segment: OpenSegment): void {
 }
 
 /**
- * Writes all the buffers at `position`. If the disk takes only a part, the rest is tried again, and throws.
+ * Writes all buffers at `position`. After a partial write the rest is retried, which throws if the disk is
+ * full.
  */
 export function writeFully(fd: number, buffers: readonly Uint8Array[], position: number): void {
   let rest = buffers.slice()

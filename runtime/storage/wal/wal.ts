@@ -1,6 +1,6 @@
-// An append-only log for everything that must survive a power cut: the entries of chains, and Raft's. The
-// records are opaque to it. To drop some, its user appends a record that says so. A record that was appended
-// may vanish until `onDurable` has reported it.
+// The write-ahead log: an append-only log for everything that must survive a power cut, which is the entries
+// of chains and of Raft. It does not interpret its records. To cancel records, its user appends another
+// record that says so. An appended record may be lost until `onDurable` has reported it.
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { WalFailedError } from './errors.ts'
@@ -21,14 +21,18 @@ import {
 
 const fdatasync = promisify((fd: number, done: (error: Error | null) => void) => fs.fdatasync(fd, done))
 const CHUNK_BYTES = 1024 * 1024
-/** A sync of this thread's own must be expected to take less time than this, and cover fewer bytes. */
+/**
+ * The main thread does a sync itself only if it is expected to take less time, and cover fewer bytes, than
+ * this.
+ */
 const BLOCKING = { msMax: 2, bytesMax: 128 * 1024 }
 const NOTHING = new Uint8Array(0)
 
 /**
- * When a record is reported durable. `sync`: after an fdatasync, which all records that arrived meanwhile
- * share. `interval`: when it is in the page cache, which is synced every `intervalMs`. `never`: when it is in
- * the page cache.
+ * When a record is reported durable.
+ * - `sync`: after an fdatasync, which is shared by all records that arrived meanwhile (group commit).
+ * - `interval`: when it is in the page cache, which is synced every `intervalMs`.
+ * - `never`: when it is in the page cache.
  */
 export type FsyncPolicy = 'sync' | 'interval' | 'never'
 
@@ -39,23 +43,23 @@ export interface WalOptions {
   readonly owner: string
   /** A new segment begins when the current one is this long. Default: 64 MiB. */
   readonly segmentBytesMax?: number
-  /** Default: `sync`. */
+  /** When records are reported durable. Default: `sync`. */
   readonly fsync?: FsyncPolicy
   /** Interval of the syncs, for `interval` only. Default: 100. */
   readonly intervalMs?: number
   /**
-   * Every record up to this position would survive, in the sense of the fsync policy. The position only
-   * grows. Never called from inside `append`.
+   * Called when all records up to this position are durable, as the fsync policy defines it. The position
+   * only grows. Never called from inside `append`.
    */
   readonly onDurable?: (position: number) => void
   /**
-   * Tells whether this thread may do a quick fdatasync itself. Handing it to another thread and back costs
-   * more CPU time than the sync. Default: it never may.
+   * Whether the main thread may block for a fast fdatasync. Passing the sync to a pool thread and back costs
+   * more CPU time than the sync itself. Default: it never may.
    */
   readonly mayBlock?: () => boolean
-  /** Hears how long each fdatasync took. */
+  /** Receives the duration of each fdatasync. */
   readonly syncTimes?: { add(ms: number): void }
-  /** Hears once that the disk refuses. Nothing is reported durable after it. */
+  /** Called once when a write or sync fails. Nothing is reported durable after that. */
   readonly onFailure?: (error: WalFailedError) => void
 }
 
@@ -76,7 +80,7 @@ interface Waiter {
  * Opens a log. `replay` must be exhausted before the first `append`: it finds the end of the log and cuts a
  * torn tail.
  *
- * @throws {WalCorruptError} (from `replay`) damage where data may have been acknowledged.
+ * @throws {WalCorruptError} (from `replay`) corruption in data that may have been acknowledged.
  * @throws {WalForeignError} (from `replay`) another owner's log, or another format.
  *
  * @example
@@ -102,18 +106,18 @@ export class Wal {
   #chunks: Chunk[] = []
   #spare: Buffer | null = null
   #appended = 0
-  /** The newest record that must be written. Only hints follow it. */
+  /** The newest record that needs a write. Any later records are hints (see `appendHint`). */
   #wanted = 0
   #written = 0
   #synced = 0
-  /** The position that was reported last. */
+  /** The last position reported to `onDurable`. */
   #durable = 0
   #tornTail: TornTail | null = null
   #running = false
   #run: Promise<void> = Promise.resolve()
   #scheduled = false
   #syncAsked = false
-  /** The fdatasync of `interval`, for which no write waits. */
+  /** The background fdatasync of the `interval` policy. No write waits for it. */
   #aside: Promise<void> | null = null
   /** Set while zeros are written after the segment's `reservedBytes`. */
   #reserving: Promise<void> | null = null
@@ -122,7 +126,10 @@ export class Wal {
   #failure: WalFailedError | null = null
   #closed = false
   #syncs = 0
-  /** The moving average of the time of a sync. The disk has to show first that it is quick. */
+  /**
+   * Moving average of the duration of a sync. It starts high, so that the main thread blocks only after the
+   * disk has proved fast.
+   */
   #syncMs = 2 * BLOCKING.msMax
 
   constructor(options: WalOptions) {
@@ -132,7 +139,7 @@ export class Wal {
     this.#segmentBytesMax = options.segmentBytesMax ?? 64 * 1024 * 1024
   }
 
-  /** Every record up to here would survive, in the sense of the fsync policy. 0: there is none. */
+  /** All records up to this position are durable, as the fsync policy defines it. 0 if there are none. */
   get durablePosition(): number {
     return this.#durable
   }
@@ -143,8 +150,8 @@ export class Wal {
   }
 
   /**
-   * Changes the policy. It applies to the records that are appended once `policy` shows it. Everything before
-   * them is synced first, whatever the old policy was.
+   * Changes the policy. The new policy applies to records that are appended after `policy` returns it. All
+   * earlier records are synced first, whatever the old policy was.
    */
   usePolicy(policy: FsyncPolicy): void {
     this.#nextPolicy = policy
@@ -158,12 +165,12 @@ export class Wal {
     return this.#appended
   }
 
-  /** How often this incarnation has waited for the disk. */
+  /** Number of fdatasync calls since the log was opened. */
   get syncs(): number {
     return this.#syncs
   }
 
-  /** The end that the replay cut off, for a log line. */
+  /** The torn tail that the replay truncated, for logging. Null if there was none. */
   get tornTail(): TornTail | null {
     return this.#tornTail
   }
@@ -195,8 +202,8 @@ export class Wal {
   }
 
   /**
-   * Adds a record to the log. All records of one iteration of the event loop are one write and, for `sync`,
-   * one fdatasync. Records that are appended while that runs go together with the next.
+   * Adds a record to the log. All records of one iteration of the event loop share one write and, for `sync`,
+   * one fdatasync (group commit). Records that are appended meanwhile form the next group.
    *
    * @param type - 0 to 255, opaque.
    * @param payload - copied at once.
@@ -211,8 +218,8 @@ export class Wal {
   }
 
   /**
-   * Adds a record that is worth no write of its own. It is written with the next record, at the next
-   * `writeHints`, or when the log is closed.
+   * Appends a hint: a record that does not trigger a write. It is written with the next ordinary record, at
+   * the next `writeHints`, or when the log is closed.
    */
   appendHint(type: number, payload: Uint8Array, prefix: Uint8Array = NOTHING): number {
     this.#encode(type, payload, prefix)
@@ -232,23 +239,23 @@ export class Wal {
       chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
-    // Only `sync` overwrites reserved zeros, in any order. The others make the file longer, and its pages
-    // follow in order.
+    // With `sync`, records overwrite preallocated zeros, so they may reach the disk in any order. The other
+    // policies extend the file, whose pages follow in order, so each of their records vouches.
     const vouches = this.#policy !== 'sync'
     chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload, vouches }, this.#segment.salt)
     chunk.lastPosition = this.#appended
   }
 
   /**
-   * Writes at once what would be written at the end of the iteration. `sync` at least begins its fdatasync;
-   * the others report the records durable before this returns. It does nothing if only hints wait, or if an
-   * fdatasync of `sync` is running: the records that wait go together with the next one.
+   * Writes pending records now, instead of at the end of the iteration. With `sync`, this at least starts the
+   * fdatasync. With the other policies, the records are reported durable before this returns. It does nothing
+   * if only hints are pending, or if a `sync` fdatasync is running; the records then join the next group.
    */
   write(): void {
     if (!this.#running && this.#wanted > this.#written) this.#run = this.#writePending()
   }
 
-  /** Writes the hints, too, so that they survive the end of this process. */
+  /** Writes pending records including hints, so that they survive a crash of this process. */
   writeHints(): void {
     if (!this.#running && this.#chunks.length > 0) this.#run = this.#writePending()
   }
@@ -352,7 +359,7 @@ export class Wal {
     }
   }
 
-  /** Whether the records that wait fit where zeros have been written. */
+  /** Whether the pending records fit into the preallocated space. */
   #fits(segment: OpenSegment): boolean {
     let end = segment.bytes
     for (const chunk of this.#chunks) end += chunk.used
@@ -411,7 +418,7 @@ export class Wal {
     this.#answerWaiters()
   }
 
-  /** Writes zeros in advance to a file that is synced for each write. */
+  /** Preallocates space with zeros, if the policy is `sync` and little space is left. */
   #reserveAhead(segment: OpenSegment): void {
     if (this.#policy !== 'sync' || !needsReserve(segment)) return
     this.#reserving ??= reserve(segment).finally(() => {
@@ -424,7 +431,7 @@ export class Wal {
       .catch((error) => this.#fail(error))
       .finally(() => {
         this.#aside = null
-        if (this.#waiters.length > 0) this.#askSync() // they came while it ran
+        if (this.#waiters.length > 0) this.#askSync() // `flush` was called during this sync
       })
   }
 
@@ -438,9 +445,9 @@ export class Wal {
   }
 
   /**
-   * Ends the segment, because a segment belongs to one policy: only `sync` writes over reserved zeros, and
-   * its records say something else about those before them. What was encoded under the old policy belongs
-   * to the old segment.
+   * Switches to the new policy, in a new segment. A segment has only one policy, because only `sync`
+   * overwrites preallocated zeros, and its records vouch differently. Records that were encoded under the old
+   * policy are written to the old segment.
    */
   async #changePolicy(segment: OpenSegment): Promise<OpenSegment> {
     await this.#aside
