@@ -97,6 +97,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     return !isRefused(write, refuseOutOfOrder(replica, identity), out)
   },
 
+  // Rule: programs-see-the-clean-store
   contextOf: (replica, write) =>
     new HeadContext(replica, asSeq(replica.log.last + 1), write.identity !== null),
 

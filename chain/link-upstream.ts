@@ -115,6 +115,7 @@ export function relinkUpstream(replica: Replica, out: Outbox): void {
     replica.upstream = null
     return
   }
+  // Rule: forget-upstream
   replica.upstream = {
     server: source.server,
     incarnation: source.incarnation,

@@ -29,7 +29,7 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
   // Nearly every read takes this path, so it allocates nothing but the answer.
   if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out, holder)
   // The read must not join the query in flight: that answer may be older than the read.
-  // Rule: share-question-in-flight
+  // Rule: share-query-in-flight
   replica.waitingReads.push(waitingReadOf(replica, read))
 }
 

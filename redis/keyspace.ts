@@ -92,7 +92,6 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAll(
     mapOf(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
-    // Rule: scan-ignores-moves
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
     { timers: listener.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
   )

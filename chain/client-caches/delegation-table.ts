@@ -53,6 +53,7 @@ export class Delegations {
 
   /** The newest entry that does not wait, and has none before it that waits. */
   get freeUpTo(): Seq {
+    // Rule: write-does-not-wait
     if (this.#awaited.size > 0) for (const { awaitedBy } of this.#awaited) return asSeq(awaitedBy - 1)
     return FREE
   }

@@ -46,7 +46,9 @@ export function delegate(
   if (key === undefined) return null
   const { delegations, limits, log, nowMs, leaseUntil } = replica
   // A dirty key is about to change. The tail shows its clean version, and could delegate it by mistake.
-  if (log.isDirty(key) || log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
+  // Rule: dirty-key-delegated
+  if (log.isDirty(key)) return null
+  if (log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
   if (touchesGiven(replica, command)) return null // its next write would be another chain's
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   const expires = found !== null && found.expiresAtWallMs !== 0

@@ -56,7 +56,6 @@ export class HeadContext implements EvaluationContext, ProgramState {
 
   call(call: Call): ProgramOutcome {
     this.undeclared = new UsedKeys(call, this.#replica.config)
-    // Rule: programs-see-the-clean-store
     return this.#replica.programRunner(call, this)
   }
 }

@@ -31,8 +31,8 @@ export function answerRetry(
   const dirtySessions = dirtySessionsOf(replica)
   const results = replica.store.results(session)
   // Rule: borrowed-sessions
-  const isOwner = (results?.owner ?? dirtySessions.openerOf(session)) === owner
-  if (dirtySessions.isExpiring(session) || !isOwner) {
+  const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
+  if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
     // All cases get the same answer, so that nobody learns which sessions others have.
     const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
     answerBehindEntry(replica, write, failure('SESSION_EXPIRED', message), out)

@@ -12,6 +12,7 @@ import type { Replica } from '../state.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
 /** Refuses a write unless the log of this head has all the writes that it follows, committed or not. */
+// Rule: write-overtakes
 export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
   if (identity?.after === undefined) return null
   const { log, store } = replica

@@ -36,6 +36,7 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
+  // Rule: map-first
   if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
     // The answer can be the last one once that entry has committed.
     replica.slots.heldRequest = { from, message }
@@ -45,14 +46,10 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
     return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
   const page = pageFor(replica, message, move.slots)
   const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
-  out.tellChain?.(
-    message.chain,
-    { server: from },
-    {
-      ...page,
-      ...(isUpToDate && given !== null && { isLast: true, version: versionGiven(replica) }),
-    },
-  )
+  // Rule: whole-before-given-up
+  const hasGivenUp = given !== null
+  const answer = isUpToDate && hasGivenUp ? { ...page, isLast: true, version: versionGiven(replica) } : page
+  out.tellChain?.(message.chain, { server: from }, answer)
   if (isUpToDate && given === null) giveUp(replica, out)
 }
 

@@ -74,6 +74,7 @@ export function askForSlots(replica: Replica, out: Outbox): void {
 export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
   const { slots, config } = replica
   const move = config?.moving
+  // Rule: page-of-another-incarnation, take-twice
   if (page.askedIn !== config?.epoch) return
   if (slots.pageRequest?.id !== page.request || !slots.pageRequest.isOpen || move?.to !== replica.chain)
     return
@@ -99,6 +100,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
     wholeIn,
   }
   // From here on, every version is greater than all that the source has given in these slots.
+  // Rule: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
@@ -152,9 +154,11 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
   }
   // The map alone decides. What this chain has given up is still the only copy until the map says more.
+  // Rule: deleted-before-moved
+  const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
     const slot = slotOfStored(key)
-    return slot !== null && !rangesHave(config.slots, slot)
+    return slot !== null && !rangesHave(owned, slot)
   }
   const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
   const own = log.last + 1 + newestShift(replica)

@@ -309,6 +309,7 @@ export class Membership {
   /** Renews the lease by a committed write, because a ping would prove nothing (ARCHITECTURE §5). */
   async #renew(incarnation: IncarnationState): Promise<void> {
     if (!incarnation.registered || !this.#isCurrent(incarnation)) return
+    // Rule: lease-from-the-reply
     const sentAt = this.#server.clock.nowMs()
     try {
       const [, written] = await incarnation.client.multi([
@@ -334,6 +335,7 @@ export class Membership {
 
   #renewed(incarnation: IncarnationState, sentAtMs: number): void {
     if (!this.#isCurrent(incarnation) || this.#server.storageError !== null) return
+    // Rule: move-renews-lease
     if (incarnation.change === 'without lease') return
     this.#followTimeout(incarnation)
     const { timeoutMs: grantedMs, lastZxid } = incarnation.client.session

@@ -68,7 +68,9 @@ export class OwnTree {
       if (this.#stopped) return null
       this.#clients.delete(client)
       const options = znode === null ? null : optionsOf(znode)
-      if (znode !== null && options?.clusterId === clusterId && this.#isNewest(options)) {
+      // Rule: follows-any-cluster
+      const isOurs = options?.clusterId === clusterId
+      if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
         this.#complaint = ''
         server.meetCluster(null)
         return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version, options }

@@ -34,7 +34,9 @@ export async function changeSession(old: IncarnationState, owner: Owner): Promis
   if (found === null) return
   if (!owner.isCurrent(old)) return found.client.close()
   old.change = 'without lease'
+  // Rule: move-keeps-lease
   server.dropLease('stays admitted')
+  // Rule: move-keeps-delegations
   while (server.isDelegating === true && owner.isCurrent(old)) await pause(owner, DELEGATIONS_PAUSE_MS)
   if (!owner.isCurrent(old) || found.client.state !== 'connected') {
     old.change = null // the next renewal brings the lease back, and tries again

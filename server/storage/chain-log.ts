@@ -137,6 +137,7 @@ export class ChainLog {
 
   /** Returns, for each chain that `mayConfirm`, the newest position that has become durable. */
   takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, Durable][] {
+    // Rule: ack-before-durable
     const walPosition = this.#wal.durablePosition
     const durable: [ChainId, Durable][] = []
     for (const [chain, track] of this.#tracks) {

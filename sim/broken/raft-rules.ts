@@ -1,4 +1,7 @@
 /** The rules of Raft, each with the ways to leave it out. */
+import type { LogEntry } from '../../coordinator/raft/entry.ts'
+import { NO_WRITE } from '../../coordinator/raft/ids.ts'
+import type { RaftLog } from '../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { BrokenRule } from './rule.ts'
@@ -7,12 +10,7 @@ export const RAFT_RULES = {
   'votes-twice': {
     rule: 'a member votes for one candidate a term (Raft §5.2)',
     raft: { hears: forgettingItsVote },
-    source: {
-      file: 'coordinator/raft/election.ts',
-      find: 'const free = raft.votedFor === null || raft.votedFor === from',
-      replace: 'const free = raft.term > 0',
-      noticed: { by: 2, within: 10 },
-    },
+    mutant: { change: () => true, noticed: { seed: 2 } },
   },
   'vote-forgotten': {
     rule: 'a member remembers its vote across a restart (Raft §5.1)',
@@ -21,21 +19,11 @@ export const RAFT_RULES = {
   'longest-log': {
     rule: 'a vote goes to the higher last term, not to the longer log (Raft §5.4.1)',
     raft: { hears: comparingLengths },
-    source: {
-      file: 'coordinator/raft/election.ts',
-      find: '  if (candidate.lastTerm !== log.lastTerm) return candidate.lastTerm > log.lastTerm\n',
-      replace: '',
-      noticed: { by: 4, within: 30 },
-    },
+    mutant: { change: 'remove', noticed: { seed: 4 } },
   },
   'truncates-what-matches': {
     rule: 'an old message truncates nothing that it does not contradict (Raft §5.3)',
-    source: {
-      file: 'coordinator/raft/acceptance.ts',
-      find: 'const fresh = entries.slice(countHeld(raft.log, entries))',
-      replace: 'const fresh = entries.filter(({ index }) => index > raft.log.base.lastIndex)',
-      noticed: { by: 7, within: 20 },
-    },
+    mutant: { change: countingOnlyTheSnapshot, noticed: { seed: 7 } },
   },
   'counts-too-much': {
     rule: 'a reply counts for the entries that it names, not for the whole log (Raft §5.3)',
@@ -44,13 +32,7 @@ export const RAFT_RULES = {
   'acks-before-the-disk': {
     rule: 'a member promises only what is on its disk (Raft §5.1)',
     raft: { impatient: true },
-    source: {
-      file: 'coordinator/raft/acceptance.ts',
-      find: "{ type: 'append-reply', term: raft.term, round: message.round, outcome },\n    afterAllWrites(raft),",
-      replace:
-        "{ type: 'append-reply', term: raft.term, round: message.round, outcome },\n    0 as ReturnType<typeof afterAllWrites>,",
-      noticed: { by: 2, within: 10 },
-    },
+    mutant: { change: () => NO_WRITE, noticed: { seed: 2 } },
   },
   'disk-lies': {
     rule: 'a disk reports a write only once the write would survive a power cut (Raft §5.1)',
@@ -58,22 +40,11 @@ export const RAFT_RULES = {
   },
   'commits-older-terms': {
     rule: 'a leader counts replicas only for entries of its own term (Raft §5.4.2)',
-    source: {
-      file: 'coordinator/raft/replication.ts',
-      find: 'if (reached <= raft.commit || raft.log.termAt(reached) !== raft.term) return',
-      replace: 'if (reached <= raft.commit) return',
-      noticed: { by: 8, within: 150 },
-      faults: 'elections',
-    },
+    mutant: { change: 'remove', noticed: { seed: 8, faults: 'elections' } },
   },
   'reads-without-a-round': {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',
-    source: {
-      file: 'coordinator/raft/read-index.ts',
-      find: '  if (confirmed < confirming.round) return\n',
-      replace: '  if (confirmed < 0) return\n',
-      noticed: { by: 19, within: 60 },
-    },
+    mutant: { change: 'remove', noticed: { seed: 19 } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
@@ -91,4 +62,9 @@ function comparingLengths({ log }: Raft, message: RaftMessage): RaftMessage {
 function countingTheWholeLog({ log }: Raft, message: RaftMessage): RaftMessage {
   if (message.type !== 'append-reply') return message
   return { ...message, outcome: { type: 'matched', index: log.last } }
+}
+
+/** Every entry after the snapshot counts as new, so the log is cut off behind the message. */
+function countingOnlyTheSnapshot(_real: unknown, log: RaftLog, entries: readonly LogEntry[]): number {
+  return entries.filter(({ index }) => index <= log.base.lastIndex).length
 }

@@ -1,61 +1,45 @@
-/** The rules of the Redis listener (REDIS, "Guarantees"), each with the edit that leaves it out. */
+/** The rules of the Redis listener (REDIS, "Guarantees"), each with the way to leave it out. */
 import type { BrokenRule } from './rule.ts'
-
-const FOLDER = 'redis'
 
 export const REDIS_RULES = {
   'scan-ignores-moves': {
-    rule: 'a scan tells each chain the last move of slots that it knows',
-    source: {
-      file: `${FOLDER}/keyspace.ts`,
-      find: "{ type: 'scan', prefix, after, limit, lastMove }",
-      replace: "{ type: 'scan', prefix, after, limit }",
-      noticed: { by: 1, within: 40 },
-      faults: 'slot-moves',
-      redis: true,
+    rule: 'a chain refuses a scan that knows another last move of slots',
+    mutant: {
+      change: () => false,
+      noticed: { seed: 1, faults: 'slot-moves', redis: true },
     },
   },
   'proxy-reorders': {
     rule: 'a proxy forwards the writes of one connection in one lane',
-    source: {
-      file: `${FOLDER}/proxy-store.ts`,
-      find: 'const lanes = [this.#nextLane++]',
-      replace: 'const lanes: number[] = []',
-      noticed: { by: 3, within: 100 },
-      faults: 'slot-moves,reshape',
-      redis: true,
-    },
+    mutant: { change: () => [], noticed: { seed: 3, faults: 'slot-moves,reshape', redis: true } },
   },
   'silent-subscriber': {
     rule: 'a subscriber that would miss keyspace events is disconnected',
-    source: {
-      file: `${FOLDER}/keyspace-events.ts`,
-      find: 'if (!changes.isSupported || !/[KE]/.test(this.classes)) return',
-      replace: "if (reason !== '') return",
-      noticed: { by: 3, within: 40 },
-      faults: 'operator',
-      redis: true,
-    },
+    mutant: { change: 'remove', noticed: { seed: 3, faults: 'operator', redis: true } },
   },
   'second-read-hides-change': {
     rule: 'a change invalidates the oldest reply that a client may keep',
-    source: {
-      file: `${FOLDER}/tracking.ts`,
-      find: 'Math.min(at, earlier ?? at)',
-      replace: 'at',
-      noticed: { by: 4, within: 200 },
-      redis: true,
-    },
+    mutant: { change: () => true, noticed: { seed: 4, redis: true } },
   },
   'multi-untracked': {
     rule: 'reads within MULTI are tracked',
-    source: {
-      file: `${FOLDER}/pipeline.ts`,
-      find: 'if (batch.isTracked) this.#track',
-      replace: 'if (batch.isTracked && batch.transaction === null) this.#track',
-      noticed: { by: 1, within: 20 },
-      faults: 'none',
-      redis: true,
-    },
+    mutant: { change: untrackedInTransaction, noticed: { seed: 1, faults: 'none', redis: true } },
+  },
+  'silent-tracking': {
+    rule: 'clients that track keys are told to forget them all when a chain has been silent for too long',
+    mutant: { change: 'remove', noticed: { seed: 1, faults: 'partition,one-way,long-pause', redis: true } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
+
+export interface Batch {
+  readonly isTracked: boolean
+  readonly transaction: object | null
+}
+
+function untrackedInTransaction(
+  show: (batch: Batch, ...rest: unknown[]) => void,
+  batch: Batch,
+  ...rest: unknown[]
+): void {
+  show(batch.transaction === null ? batch : { ...batch, isTracked: false }, ...rest)
+}

@@ -8,8 +8,8 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 
 /**
  * A rule of the protocols that can be left out: to see what it is for, and to see that the checks notice it.
- * The exploration and the page leave it out of running cores, by the hooks below; the simulator leaves it out
- * of the source.
+ * The exploration and the page leave it out of running cores, by the hooks below; a mutant leaves it out
+ * of a build.
  */
 export interface BrokenRule {
   /** The rule, in words that can follow "without the rule that". */
@@ -19,7 +19,7 @@ export interface BrokenRule {
   readonly manager?: BrokenManager
   /** The coordinators end a session while the lease that rests on it still lives. */
   readonly endsSessionsEarly?: true
-  readonly source?: SourceEdit
+  readonly mutant?: Mutation
 }
 
 /** How a replica behaves without the rule. */
@@ -60,23 +60,32 @@ export interface BrokenManager {
 }
 
 /**
- * An edit of the source that leaves the rule out of the whole program. Where the text is no longer there, or
- * not exactly once, the edit is out of date, and a test says so.
+ * Leaves a rule out of a build of the whole program. It changes the statement or function below the line
+ * `// Rule: name`, wherever that is, so the code may be reworded, renamed and moved.
  */
-export interface SourceEdit {
-  readonly file: string
-  readonly find: string
-  readonly replace: string
+export interface Mutation {
   /**
-   * The seed that noticed the missing rule when it was last measured with `npm run mutants`. It is tried
-   * first. If the code has changed since and that seed no longer fails, seeds from 1 on are tried, `within`
-   * of them at most.
+   * `remove` deletes the marked statement, or empties the marked function.
    *
-   * A rule that matters only in rare orders of events names the options of `catenary explore move` instead.
+   * A function replaces the marked function, the condition of the marked `if` or `while`, or the value that
+   * the marked code assigns or returns. It is given the real code as a function, and then the arguments of
+   * the marked function, or of the function around the marked statement. So `() => false` forces a condition.
    */
-  readonly noticed: { readonly by: number; readonly within: number } | { readonly exploring: string }
+  readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
+  readonly noticed: BySimulation | ByExploration
+}
+
+export interface BySimulation {
+  /** The search begins here, because this seed once failed. Any change of the code may shift the seeds. */
+  readonly seed: number
   /** Kinds of faults to draw from, where all of them would need many more seeds. Default: all. */
   readonly faults?: string
   /** Only Redis clients can notice it. */
   readonly redis?: true
+}
+
+/** For a rule that matters only in rare orders of events. */
+interface ByExploration {
+  /** The options of `catenary explore move`. */
+  readonly exploring: string
 }

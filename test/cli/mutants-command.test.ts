@@ -8,7 +8,7 @@ const main = join(builtEntry(), '..', '..', 'test', 'mutants', 'main.js')
 test('the help names the options and the rules, and builds nothing', () => {
   const help = execFileSync(process.execPath, [main, '--help'], { encoding: 'utf8' })
   expect(help).toContain('--keep')
-  expect(help).toContain('share-question-in-flight')
+  expect(help).toContain('share-query-in-flight')
 })
 
 test.each([['--nope'], ['no-such-rule']])('%s is refused', (word) => {

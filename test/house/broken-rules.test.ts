@@ -1,17 +1,26 @@
+/** The mutants run rarely. These tests show at once when one of them has lost the code that it changes. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { parseSync } from 'rolldown/utils'
 import { expect, test } from 'vitest'
+import { marksIn } from '../mutants/anchors.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
-import { edited } from '../mutants/mutate.ts'
+import { mutated } from '../mutants/mutate.ts'
 
 const project = fileURLToPath(new URL('../..', import.meta.url))
+const marks = marksIn(project)
 
-/** A change of the source can make an edit useless. The mutants themselves run too rarely to show it. */
-test('every rule can still be left out of the source', () => {
-  for (const mutant of MUTANTS) {
-    const source = readFileSync(join(project, mutant.file), 'utf8')
-    expect(edited(source, mutant), mutant.name).not.toBe(source)
-    expect(mutant.find, `${mutant.name}: comments may change at any time`).not.toMatch(/\/\*|\/\/ /)
-  }
+const sortedNames = (named: readonly { name: string }[]) => named.map(({ name }) => name).sort()
+
+test('each mutant has exactly one line "// Rule: name", and each such line has a mutant', () => {
+  expect(sortedNames(marks)).toEqual(sortedNames(MUTANTS))
+})
+
+test('each mutant can change the code below its line', () => {
+  for (const mutant of MUTANTS)
+    for (const { file } of marks.filter(({ name }) => name === mutant.name)) {
+      const code = mutated(mutant, file, readFileSync(join(project, file), 'utf8'), 'change')
+      expect(parseSync(file, code).errors, mutant.name).toEqual([])
+    }
 })

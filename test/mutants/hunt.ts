@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import type { BySimulation } from '../../sim/broken/rule.ts'
 import type { Mutant } from './mutants.ts'
 
 /** How a mutant was noticed. */
@@ -19,25 +20,24 @@ interface ExploreReport {
   readonly violation: { readonly message: string } | null
 }
 
+/** The most seeds that are tried. The rarest mutants fail in about one seed of some hundreds. */
+const SEEDS_MAX = 2_000
+
+/** Errors of JavaScript that show that a mutant no longer fits the code that it changes. */
+const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructure) propert/
+
 /**
  * Looks for a failure of a command line that was built without a rule.
  *
  * @returns null where there is none.
- * @throws where the command itself breaks, or the edit names a variable that is gone: that is no kill.
+ * @throws where the command itself breaks, or the mutant does not fit the code: that is no kill.
  */
-export async function hunt(cli: string, mutant: Mutant): Promise<Kill | null> {
-  const kill = await search(cli, mutant)
-  if (kill?.what.includes(' is not defined')) throw new Error(`${mutant.name} is out of date: ${kill.what}`)
+export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
+  const kill = await ('exploring' in noticed
+    ? explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
+    : simulate(cli, noticed, seeds))
+  if (kill !== null && MISFIT.test(kill.what)) throw new Error(`${name} is out of date: ${kill.what}`)
   return kill
-}
-
-async function search(cli: string, { noticed, faults, redis }: Mutant): Promise<Kill | null> {
-  if ('exploring' in noticed) return explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
-  // The number of clients is named, so that every seed has data servers.
-  const clients = redis ? ['--redis'] : ['--clients', '8']
-  const chosen = [...clients, ...(faults === undefined ? [] : ['--faults', faults])]
-  const noted = await simulate(cli, chosen, { from: noticed.by, seeds: 1 })
-  return noted ?? simulate(cli, chosen, { from: 1, seeds: noticed.within })
 }
 
 async function explore(cli: string, words: readonly string[]): Promise<Kill | null> {
@@ -47,19 +47,12 @@ async function explore(cli: string, words: readonly string[]): Promise<Kill | nu
   )
 }
 
-async function simulate(
-  cli: string,
-  chosen: readonly string[],
-  { seeds, from }: { readonly seeds: number; readonly from: number },
-): Promise<Kill | null> {
-  const report = await reportOf<SimReport>(cli, [
-    'sim',
-    '--seeds',
-    `${seeds}`,
-    '--from',
-    `${from}`,
-    ...chosen,
-  ])
+async function simulate(cli: string, noticed: BySimulation, seeds: number): Promise<Kill | null> {
+  // The number of clients is named, so that every seed has data servers.
+  const clients = noticed.redis ? ['--redis'] : ['--clients', '8']
+  const chosen = [...clients, ...(noticed.faults === undefined ? [] : ['--faults', noticed.faults])]
+  const range = ['--from', `${noticed.seed}`, '--seeds', `${seeds}`]
+  const report = await reportOf<SimReport>(cli, ['sim', ...range, ...chosen])
   const [first] = report.failures
   if (first === undefined) return null
   const { seed, failure } = first

@@ -3,9 +3,12 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
 import { hunt } from './hunt.ts'
 import { MUTANTS } from './mutants.ts'
-import { Workshop } from './mutate.ts'
+import { Workshop } from './workshop.ts'
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..')
+
+/** A mutant whose seed has shifted may need some hundreds of seeds. */
+const PATIENCE_MS = 30 * 60_000
 
 /**
  * The simulator must notice every rule that is left out: a simulator that finds nothing proves nothing.
@@ -17,9 +20,13 @@ export function everyOtherIsKilled(from: 0 | 1): void {
     afterAll(() => workshop.close())
 
     const chosen = MUTANTS.filter((_, index) => index % 2 === from)
-    test.each(chosen.map((mutant) => [mutant.name, mutant] as const))('%s', async (_, mutant) => {
-      const kill = await hunt(workshop.build(mutant), mutant)
-      expect(kill, `nobody noticed that this was left out: ${mutant.rule}`).not.toBeNull()
-    })
+    test.each(chosen.map((mutant) => [mutant.name, mutant] as const))(
+      '%s',
+      async (_, mutant) => {
+        const kill = await hunt(workshop.build(mutant), mutant)
+        expect(kill, `nobody noticed that this was left out: ${mutant.rule}`).not.toBeNull()
+      },
+      PATIENCE_MS,
+    )
   })
 }

@@ -7,9 +7,9 @@ import Table from 'cli-table3'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import { hunt, type Kill } from './hunt.ts'
 import { MUTANTS, type Mutant } from './mutants.ts'
-import { Workshop } from './mutate.ts'
+import { Workshop } from './workshop.ts'
 
-const names = (key: 'by' | 'exploring') =>
+const names = (key: 'seed' | 'exploring') =>
   MUTANTS.flatMap(({ name, noticed }) => (key in noticed ? [name] : [])).join(', ')
 
 const HELP = `Leaves out one rule of the protocols after another, and lets the simulator or the exploration notice it.
@@ -18,7 +18,7 @@ const HELP = `Leaves out one rule of the protocols after another, and lets the s
   npm run mutants -- no-lease-check         those whose name has this in it
   npm run mutants -- no-lease-check --keep  keeps the build, and prints the command that repeats the failure
 
-Rules that a seed notices: ${names('by')}
+Rules that a seed notices: ${names('seed')}
 
 Rules that are left to "catenary explore move", without a seed: ${names('exploring')}`
 

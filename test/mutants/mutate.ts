@@ -1,98 +1,61 @@
-import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+/** Leaves a rule out of the text of one file, which may be TypeScript or compiled. */
+import type { ESTree } from 'rolldown/utils'
+import { anchorOf } from './anchors.ts'
 import type { Mutant } from './mutants.ts'
 
-const SOURCES = [
-  'protocol',
-  'chain',
-  'coordinator',
-  'transport',
-  'client',
-  'runtime',
-  'server',
-  'redis',
-  'replication',
-  'sim',
-  'compare',
-  'learn',
-  'cli',
-]
-const SETTINGS = ['package.json', 'tsconfig.json', 'tsconfig.build.json']
-
 /**
- * Applies the mutant's edit to the source. @throws where the text is not there exactly once: the edit is out
- * of date.
+ * Returns the file without the rule.
+ *
+ * @param replacement - an expression by which that file reaches the function `mutant.change`.
+ * @throws if the marked code cannot be changed in that way.
  */
-export function edited(source: string, { name, file, find, replace }: Mutant): string {
-  const places = source.split(find).length - 1
-  if (places !== 1)
-    throw new Error(
-      `mutant ${name}: its text occurs ${places} times in ${file}, not once; correct it in sim/broken`,
-    )
-  return source.replace(find, () => replace)
+export function mutated({ name, change }: Mutant, file: string, source: string, replacement: string): string {
+  const text = ({ start, end }: ESTree.Span) => source.slice(start, end)
+  const replace = ({ start, end }: ESTree.Span, code: string, within = source) =>
+    within.slice(0, start) + code + within.slice(end)
+
+  const anchor = anchorOf(name, file, source)
+  const part = partOf(anchor)
+  if (isFunction(part) && part.body !== null) {
+    if (change === 'remove') return replace(part.body, '{}')
+    // The old parameters and body become an arrow function, which keeps `this`.
+    const [first] = part.params
+    const end = part.params.at(-1)?.end ?? 0
+    const parameters = first && { start: first.start, end: source[end] === ',' ? end + 1 : end }
+    const real = `${part.async ? 'async ' : ''}(${parameters ? text(parameters) : ''}) => ${text(part.body)}`
+    const changed = replace(part.body, `{ return ${replacement}(${real}${parameters ? ', ...given' : ''}) }`)
+    return parameters ? replace(parameters, '...given', changed) : changed
+  }
+  if (change === 'remove') {
+    if (!anchor.type.endsWith('Statement')) throw new Error(`${name}: cannot remove a ${anchor.type}`)
+    return replace(anchor, '{}')
+  }
+  const real = part.type.endsWith('Statement') ? `{ ${text(part)} }` : `(${text(part)})`
+  return replace(part, `${replacement}(() => ${real}, ...(typeof arguments === 'object' ? arguments : []))`)
 }
 
-/** A copy of the project, compiled without type checks, in which rules can be left out. */
-export class Workshop {
-  /** The folder of the copy. */
-  readonly root: string
-  readonly #project: string
-
-  /** @param project - the checkout. Nothing in it is changed. */
-  constructor(project: string) {
-    this.#project = project
-    this.root = mkdtempSync(join(tmpdir(), 'catenary-mutants-'))
-    for (const folder of SOURCES) cpSync(join(project, folder), join(this.root, folder), { recursive: true })
-    for (const file of SETTINGS) cpSync(join(project, file), join(this.root, file))
-    symlinkSync(join(project, 'node_modules'), join(this.root, 'node_modules'))
-  }
-
-  /** Builds the command line of the project with this mutant, or without any. */
-  build(mutant: Mutant | null): string {
-    const unchanged = join(this.root, 'built', 'unchanged')
-    if (!existsSync(unchanged)) {
-      this.#compile('tsconfig.build.json', unchanged)
-      this.#addPage(unchanged)
-    }
-    if (mutant === null) return join(unchanged, 'cli', 'main.js')
-    const out = join(this.root, 'built', mutant.name)
-    cpSync(unchanged, out, { recursive: true })
-    const path = join(this.root, mutant.file)
-    const source = readFileSync(path, 'utf8')
-    writeFileSync(path, edited(source, mutant))
-    try {
-      // Everything else is as it was, and types are not checked: no other file is needed.
-      const only = {
-        extends: './tsconfig.build.json',
-        include: [],
-        files: [mutant.file],
-        compilerOptions: { noResolve: true },
-      }
-      writeFileSync(join(this.root, 'tsconfig.mutant.json'), JSON.stringify(only))
-      this.#compile('tsconfig.mutant.json', out)
-    } finally {
-      writeFileSync(path, source)
-    }
-    return join(out, 'cli', 'main.js')
-  }
-
-  #compile(settings: string, out: string): void {
-    const compiler = join(this.#project, 'node_modules', '.bin', 'tsc')
-    const plain = ['--noCheck', '--incremental', 'false', '--declaration', 'false', '--sourceMap', 'false']
-    execFileSync(compiler, ['-p', settings, ...plain, '--outDir', out], { cwd: this.root })
-  }
-
-  /** Adds the page that `sim --out` and `check --html` fill, which the compiler does not make. */
-  #addPage(out: string): void {
-    const page = join('verdict-page', 'index.html')
-    const built = join(this.#project, 'dist', page)
-    if (existsSync(built)) cpSync(built, join(out, page))
-  }
-
-  /** Removes the copy and everything that was built in it. */
-  close(): void {
-    rmSync(this.root, { recursive: true, force: true })
+/** Returns the part of marked code that a mutant replaces: its function, its condition or its value. */
+function partOf(node: ESTree.Node): ESTree.Node {
+  switch (node.type) {
+    case 'ExportNamedDeclaration':
+      return node.declaration === null ? node : partOf(node.declaration)
+    case 'VariableDeclaration':
+      return node.declarations[0]?.init ?? node
+    case 'IfStatement':
+    case 'WhileStatement':
+      return node.test
+    case 'ReturnStatement':
+      return node.argument ?? node
+    case 'ExpressionStatement':
+      return node.expression.type === 'AssignmentExpression' ? node.expression.right : node.expression
+    case 'MethodDefinition':
+    case 'PropertyDefinition':
+    case 'Property':
+      return node.value ?? node
+    default:
+      return node
   }
 }
+
+const isFunction = (node: ESTree.Node): node is ESTree.Function | ESTree.ArrowFunctionExpression =>
+  ['FunctionDeclaration', 'FunctionExpression', 'ArrowFunctionExpression'].includes(node.type)

@@ -1,0 +1,70 @@
+import {
+  copyFileSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { marksIn } from './anchors.ts'
+import type { Mutant } from './mutants.ts'
+import { mutated } from './mutate.ts'
+
+/** Makes builds that each lack one rule. Such a build is one changed file, and hard links to all others. */
+export class Workshop {
+  /** The folder of the builds. */
+  readonly root = mkdtempSync(join(tmpdir(), 'catenary-mutants-'))
+  readonly #unchanged = join(this.root, 'unchanged')
+  readonly #files: readonly string[]
+  readonly #marks: ReturnType<typeof marksIn>
+
+  /** @param project - a checkout whose `dist/` is up to date. Nothing in it is changed. */
+  constructor(project: string) {
+    const dist = join(project, 'dist')
+    this.#marks = marksIn(project)
+    this.#files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) =>
+      /\.(js|html)$/.test(file),
+    )
+    this.#fill(this.#unchanged, dist, copyFileSync)
+    copyFileSync(join(project, 'package.json'), join(this.root, 'package.json'))
+    symlinkSync(join(project, 'node_modules'), join(this.root, 'node_modules'))
+  }
+
+  /** Builds the project without one rule, and returns the path of its command line. */
+  build(mutant: Mutant): string {
+    const mark = this.#marks.find(({ name }) => name === mutant.name)
+    if (mark === undefined) throw new Error(`no source has a line "// Rule: ${mutant.name}"`)
+    const out = join(this.root, mutant.name)
+    this.#fill(out, this.#unchanged, linkSync)
+    const path = join(out, mark.file.replace(/ts$/, 'js'))
+    const code = mutated(mutant, path, readFileSync(path, 'utf8'), 'withoutRule')
+    rmSync(path) // all builds share the linked file
+    writeFileSync(path, code + loaderOf(mutant, join(out, 'sim', 'broken', 'rules.js')))
+    return join(out, 'cli', 'main.js')
+  }
+
+  #fill(to: string, from: string, add: (from: string, to: string) => void): void {
+    for (const folder of new Set(this.#files.map(dirname))) mkdirSync(join(to, folder), { recursive: true })
+    for (const file of this.#files) add(join(from, file), join(to, file))
+  }
+
+  /** Removes all builds. */
+  close(): void {
+    rmSync(this.root, { recursive: true, force: true })
+  }
+}
+
+/** Loads the table of rules at the first call. An import would make a cycle: the table imports the cores. */
+const loaderOf = ({ name }: Mutant, table: string) => `
+import { createRequire as requireForMutant } from 'node:module'
+var changeOfMutant
+function withoutRule(...given) {
+  changeOfMutant ??= requireForMutant(import.meta.url)(${JSON.stringify(table)}).BROKEN_RULES['${name}'].mutant.change
+  return changeOfMutant(...given)
+}
+`
