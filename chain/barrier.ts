@@ -1,5 +1,5 @@
 /**
- * Strong reads without a lease (ARCHITECTURE §6). The paper has none: it assumes that a replica knows whether
+ * Strong reads without a lease (ARCHITECTURE §6). The paper assumes that a replica always knows whether
  * it is still a member. A barrier takes the place of the version query. It travels from the head to the tail
  * like a write, so its answer proves that every member was still in this epoch after the reads began.
  */

@@ -87,7 +87,9 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
   forgetEntries(replica)
 }
 
-/** Keeps the newest committed entries for a successor that lacks them, and more if an extension needs them. */
+/**
+ * Keeps the newest committed entries for a successor that lacks them, and more if an extension needs them.
+ */
 function forgetEntries(replica: Replica): void {
   const { log, limits, hooks } = replica
   const neededAfter = hooks.neededAfter(replica)

@@ -41,8 +41,9 @@ export interface Unreadable {
 /** Everything that can happen to one replica. */
 export type ReplicaEvent =
   /**
-   * The time, told after a batch of events has arrived and before any of them is handled. A lease that is valid
-   * at that moment covers the reads that arrived before it, however long the process is paused afterwards.
+   * The time, told after a batch of events has arrived and before any of them is handled. A lease that is
+   * valid at that moment covers the reads that arrived before it, however long the process is paused
+   * afterwards.
    */
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
   /** The time for retries, heartbeats and expiry. It comes every few tens of milliseconds. */
@@ -75,7 +76,9 @@ export type ReplicaEvent =
       readonly epoch: Epoch
       /** Whether the tail has named a commit point after the read began. Absent: it has not. */
       readonly isAsked?: boolean
-      /** Whether the chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`). */
+      /**
+       * Whether the chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`).
+       */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined
     }

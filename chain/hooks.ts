@@ -92,7 +92,9 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   afterFlush(replica: Replica, out: Outbox): void
 
   // Configurations.
-  /** Whether the new configuration makes this replica a successor, although its log may be ahead. Plain: no. */
+  /**
+   * Whether the new configuration makes this replica a successor, although its log may be ahead. Plain: no.
+   */
   isOvertaken(replica: Replica, previous: Previous): boolean
   /** The replica has its new role, and is about to link to its neighbours. */
   onConfig(replica: Replica, previous: Previous, out: Outbox): void

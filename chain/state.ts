@@ -118,7 +118,9 @@ export interface Replica extends Extensions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
-  /** Chain replication as first described, without apportioned queries: only the tail answers strong reads. */
+  /**
+   * Chain replication as first described, without apportioned queries: only the tail answers strong reads.
+   */
   readonly tailReadsOnly: boolean
   nowMs: Millis
   wallMs: Millis
@@ -174,7 +176,9 @@ export interface Replica extends Extensions {
   /** False from the loss of the session, or a failure of the disk, until the next incarnation. */
   alive: boolean
   storageFailed: boolean
-  /** Whether its log may differ from the head's, although it is a member. It neither serves nor links then. */
+  /**
+   * Whether its log may differ from the head's, although it is a member. It neither serves nor links then.
+   */
   isOvertaken: boolean
   /** What it tells the manager about itself, and what it has told last. */
   reportState: ReplicaReport['state']

@@ -1,6 +1,7 @@
 /**
  * The CRAQ replica (CRAQ §2): one chain at one server. Events go in, effects come out. The core knows nothing
- * of sockets, files, clocks and coordinators: those are events and effects, too. README.md tells the protocol.
+ * of sockets, files, clocks and coordinators: those are events and effects, too. README.md tells the
+ * protocol.
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'

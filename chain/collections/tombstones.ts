@@ -27,7 +27,7 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
 }
 
 /**
- * The place where the search for dead parts goes on: in a tombstone after one of its parts, or after a
+ * The position where the search for dead parts goes on: in a tombstone after one of its parts, or after a
  * tombstone.
  */
 export interface TombstoneCursor {

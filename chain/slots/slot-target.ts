@@ -34,7 +34,10 @@ const SWEPT_AT_ONCE = 512
 
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
 
-/** Asks for the next page, if this is the head of a chain that takes over slots. Called when an iteration ends. */
+/**
+ * Asks for the next page, if this is the head of a chain that takes over slots. Called when an iteration
+ * ends.
+ */
 export function askForSlots(replica: Replica, out: Outbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
