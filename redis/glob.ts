@@ -46,7 +46,7 @@ const WORD_BITS = 32
  * so far matches the first `n` positions.
  */
 function matchesAllAtOnce(pattern: string, text: string): boolean {
-  const { starts, starred } = placesOf(pattern)
+  const { starts, starred } = positionsOf(pattern)
   const bitsOf = (positions: readonly number[]): Uint32Array => {
     const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
     for (const position of positions) {
@@ -75,7 +75,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
 }
 
 /** Finds the index in the pattern at which each position begins, and the positions that follow a `*`. */
-function placesOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
+function positionsOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const [starts, starred]: [number[], number[]] = [[], []]
   for (let at = 0; at < pattern.length; ) {
     if (pattern[at] === '*') {

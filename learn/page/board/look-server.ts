@@ -72,7 +72,7 @@ function replicaView(replica: Replica): ReplicaView {
     log: logOf(replica),
     keys: keysOf(replica),
     waitingReads: waitingReads.length + behindReads.length + (query?.reads.length ?? 0),
-    question: query?.kind ?? null,
+    query: query?.kind ?? null,
   }
 }
 

@@ -92,7 +92,7 @@ export interface ReplicaView {
   readonly keys: readonly KeyView[]
   /** Number of reads that wait here for a version reply or a barrier. */
   readonly waitingReads: number
-  readonly question: 'version' | 'barrier' | null
+  readonly query: 'version' | 'barrier' | null
 }
 
 export interface ChainEntryView {

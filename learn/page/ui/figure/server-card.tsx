@@ -150,7 +150,7 @@ function Key({ shown }: { readonly shown: KeyView }) {
 }
 
 function Replica({ replica, width }: { readonly replica: ReplicaView; readonly width: number }) {
-  const { waitingReads, question } = replica
+  const { waitingReads, query } = replica
   return (
     <>
       <Log replica={replica} width={width} />
@@ -159,10 +159,10 @@ function Replica({ replica, width }: { readonly replica: ReplicaView; readonly w
           <Key key={key.key} shown={key} />
         ))}
       </ul>
-      {(waitingReads > 0 || question !== null) && (
+      {(waitingReads > 0 || query !== null) && (
         <p class="waits">
           {waitingReads} {waitingReads === 1 ? 'read waits' : 'reads wait'}
-          {question === 'version' ? ' for the tail' : question === 'barrier' ? ' for the chain' : ''}
+          {query === 'version' ? ' for the tail' : query === 'barrier' ? ' for the chain' : ''}
         </p>
       )}
     </>

@@ -103,7 +103,7 @@ function replicaView(replica: LiveReplica): ReplicaView {
     leaving: replica.leaving,
     log: slotsOf(replica),
     keys: [],
-    question: null,
+    query: null,
   }
 }
 
