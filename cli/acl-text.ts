@@ -18,11 +18,14 @@ export const permsText = (perms: number): string =>
 export const aclText = (acl: readonly Acl[]): string =>
   acl.map(({ perms, id }) => `${id.scheme}:${id.id}:${permsText(perms)}`).join(',')
 
-/** Reads an access list. @throws {UsageError} a part cannot be read. */
+/**
+ * Parses an ACL.
+ * @throws {UsageError} if an entry is invalid.
+ */
 export const toAcl = (text: string): Acl[] => text.split(',').map(toEntry)
 
 function toEntry(text: string): Acl {
-  // An id may contain colons: those of digests do.
+  // An id may contain colons, as the id of a digest does.
   const [scheme, ...rest] = text.trim().split(':')
   const letters = rest.pop()
   if (!scheme || letters === undefined || rest.length === 0 || letters === '')

@@ -1,10 +1,10 @@
-/** Reads what people write on a command line. */
+/** Parses the values of command-line arguments. */
 import { readFileSync } from 'node:fs'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { type ConsistencyOption, StoreError } from '../client/index.ts'
 import { MILLIS_MAX } from '../protocol/limits.ts'
 
-/** The command line makes no sense: exit status 2. The message says what would be right. */
+/** An invalid command line. The exit status is 2, and the message says how to correct it. */
 export class UsageError extends Error {
   constructor(message: string) {
     super(message)
@@ -12,7 +12,7 @@ export class UsageError extends Error {
   }
 }
 
-/** The message of an error in the command line; null for any other error. */
+/** Returns the message if this is a usage error, otherwise null. */
 export function usageErrorOf(error: unknown): string | null {
   const isUsage =
     error instanceof UsageError ||

@@ -1,6 +1,8 @@
-/** The entry of the bundle that scripts/bundle-commands.mjs builds. It runs one command of a cluster. */
+/**
+ * The entry point of the bundle that scripts/bundle-commands.mjs builds. It runs one of `CLUSTER_COMMANDS`.
+ */
 import { CLUSTER_COMMANDS, loaderOf } from './cluster-commands.ts'
 import { runCommandLine } from './command-line.ts'
 
-// There is no `await` here: the chunk of the command may import this one, and would wait for it for ever.
+// Do not use a top-level `await`: the command's chunk may import this chunk, which would deadlock.
 void loaderOf(process.argv[2] ?? '', CLUSTER_COMMANDS)?.().then((command) => runCommandLine([command]))

@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer'
 const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
   Buffer.from(buffer, byteOffset, byteLength)
 
-/** Reads bytes as UTF-8; null if they are not. */
+/** Decodes bytes as UTF-8, or returns null if they are not valid UTF-8. */
 const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? bufferOf(bytes).toString('utf8') : null)
 
 const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\\': '\\\\' }
@@ -33,7 +33,7 @@ const showBinary = (bytes: Uint8Array): string =>
 
 const SHOWN = 60
 
-/** A name for a message: quoted, and shortened if it is long. */
+/** Formats a key or name for a message: quoted, and shortened if it is long. */
 export function quoted(bytes: Uint8Array | string): string {
   const line = showLine(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
   return `"${line.length > SHOWN ? `${line.slice(0, SHOWN)}...` : line}"`

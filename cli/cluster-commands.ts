@@ -2,7 +2,7 @@ import type { CommandModule } from 'yargs'
 
 export type CommandLoaders = Readonly<Record<string, () => Promise<CommandModule>>>
 
-/** The commands that run, use or look after a cluster. They load nothing of sim/, compare/ or learn/. */
+/** The commands that run, use or administer a cluster. They load nothing from sim/, compare/ or learn/. */
 export const CLUSTER_COMMANDS: CommandLoaders = {
   coordinator: async () => (await import('./commands/coordinator.ts')).coordinatorCommand,
   server: async () => (await import('./commands/server.ts')).serverCommand,

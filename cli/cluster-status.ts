@@ -1,4 +1,4 @@
-/** Combines the reports of all servers into one picture. */
+/** Combines the statuses of all servers into one view of the cluster. */
 
 import type { ServerStatus } from '../client/index.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
@@ -19,7 +19,7 @@ export interface ChainPicture {
   readonly epoch: number
   readonly members: ReplicaStatus['members']
   readonly joining: Joiner | null
-  /** Number of members that it should have; null: these servers do not say. */
+  /** Number of members that the chain should have, or null if the servers do not report it. */
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
   readonly rows: readonly ReplicaRow[]
@@ -73,7 +73,7 @@ function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPictur
 export const lagOf = ({ last }: ChainPicture, replica: ReplicaStatus): number =>
   Math.max(0, last - (replica.last ?? last))
 
-/** The manager's notes about chains, from the server that heard them last. */
+/** Returns the manager's notes about chains, from the server that has the newest copy. */
 export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] {
   const heard = statusesOf(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
   return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
@@ -92,7 +92,7 @@ interface Marked {
   readonly leaving: boolean
 }
 
-/** `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining` */
+/** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
 export function membersText(members: readonly Marked[], joining: { readonly server: string } | null): string {
   const names = members.map(({ server, serving, leaving }) => {
     const marks = [...(serving ? [] : ['not serving']), ...(leaving ? ['leaving'] : [])]
@@ -107,7 +107,7 @@ export const chainLine = ({ chain, epoch, members, joining, wanted }: ChainPictu
     ? `${chain}: these servers do not know its members yet`
     : `${chain}, epoch ${epoch}: ${membersText(members, joining)}${progressText(members, wanted)}`
 
-/** Says how far a chain is from the number of members that it should have; nothing if it has them. */
+/** Describes how the number of members differs from the wanted number. Empty if they are equal. */
 function progressText(members: readonly Marked[], wanted: number | null): string {
   const serving = members.filter((member) => member.serving && !member.leaving).length
   return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
@@ -130,7 +130,7 @@ export function replicaTable(chains: readonly ChainPicture[], servers: readonly 
 
 type Row = readonly (string | number)[]
 
-/** A row that has nothing between the server and the remarks. */
+/** A table row with only the chain, the server and a remark. */
 const blankRow = (chain: string, server: string, remark: string): Row => [
   chain,
   server,
@@ -217,7 +217,7 @@ function withoutCoordinators(
   ]
 }
 
-/** A server that did not answer, with the reason. */
+/** Formats the line for a server that did not answer, with the reason. */
 export const serverLine = ({ server, error }: ServerStatus): string =>
   `${server} does not answer: ${error?.message ?? 'unknown'}`
 

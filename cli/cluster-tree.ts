@@ -34,7 +34,7 @@ export interface ClusterTree {
   readonly notes: readonly ChainNote[]
 }
 
-/** @throws there is no cluster. */
+/** @throws if the coordinators have no cluster. */
 export async function readClusterTree(client: CoordinatorClient): Promise<ClusterTree> {
   await client.sync(PATHS.chains)
   const options = clusterOptionsFromJson((await textAt(client, PATHS.cluster)) ?? '')
@@ -43,7 +43,7 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
       `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
     )
   }
-  // Orders are read first: when one is gone, the chains show what it has done.
+  // Read the orders before the chains. Then, if an order is already deleted, the chains show its result.
   const slotOrders = await readSlotOrders(client)
   const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
   const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
@@ -106,14 +106,14 @@ export const incompleteChains = ({ chains, options }: ClusterTree): string[] =>
     })
     .map(({ chain }) => chain)
 
-/** @throws there is no such chain. */
+/** @throws if there is no such chain. */
 export function chainNamed({ chains }: ClusterTree, name: string): ChainZnode {
   const found = chains.find(({ chain }) => chain === name)
   if (found !== undefined) return found
   throw new Error(`there is no chain ${name}; there are ${chains.map(({ chain }) => chain).join(', ')}`)
 }
 
-/** Says who forms a chain and what it waits for, in the manager's words. */
+/** Describes a chain's members, and what it waits for according to the manager's notes. */
 export const chainStory = ({ notes }: ClusterTree, { chain, members, joining }: ChainConfig): string => {
   const why = notes.filter((note) => note.chain === chain).map(({ reason }) => `; ${reason}`)
   return `${chain}: ${membersText(members, joining)}${why.join('')}`

@@ -1,4 +1,4 @@
-/** Defines commands for yargs, so that each file holds no more than what is special about its command. */
+/** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
 
 type Table = Readonly<Record<string, Options>>
@@ -13,12 +13,14 @@ interface Definition<Positionals extends Table, Given extends Table> {
   /** Examples of command lines, each with its effect. */
   readonly examples?: Readonly<Record<string, string>>
   readonly epilogue?: string
-  /** Subcommands. One has to be named, unless there is a `handler`, or one of them has the alias `$0`. */
+  /** Subcommands. The user must name one, unless there is a `handler` or one of them has the alias `$0`. */
   readonly commands?: readonly CommandModule[]
   readonly handler?: (args: InferredOptionTypes<Positionals & Given>) => void | Promise<void>
 }
 
-/** Makes a command of yargs. The types of the arguments follow from the tables of positionals and options. */
+/**
+ * Builds a yargs command. The types of its arguments are inferred from the tables of positionals and options.
+ */
 export function command<
   Positionals extends Table = Record<never, never>,
   Given extends Table = Record<never, never>,
@@ -36,7 +38,7 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   if (!hasDefault) yargs.demandCommand(1, `Which of ${namesOf(commands)}?`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
   yargs.options(options)
-  // The options of a command with a handler are its own: its subcommands neither take nor list them.
+  // If a command has its own handler, its subcommands neither accept nor list its options.
   if (handler !== undefined && commands.length > 0)
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)

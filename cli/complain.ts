@@ -1,7 +1,7 @@
 import type { Argv } from 'yargs'
 import { StoreError } from '../protocol/errors.ts'
 
-/** Ends the process with an error message. Only a bug of ours also gets a stack trace. */
+/** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
 export function complain(message: string | null, error: Error | undefined, usage?: Argv): never {
   if (error === undefined) {
     process.stderr.write(

@@ -1,4 +1,4 @@
-/** Logins of commands: as a user or, with the cluster's secret, as a process of the cluster. */
+/** How commands log in: as a user, or with the cluster's secret as a process of the cluster. */
 
 import { basicAuthorization, memberAuthorization } from '../transport/basic-authorization.ts'
 import { readOptionFile, UsageError } from './arguments.ts'
@@ -17,7 +17,10 @@ export interface CredentialsArguments extends SecretArguments {
   readonly 'password-file'?: string | undefined
 }
 
-/** @returns null if no user is named. @throws {UsageError} there is no readable password for the user. */
+/**
+ * Returns the user's credentials, or null if no user is named.
+ * @throws {UsageError} if the user's password cannot be read.
+ */
 export function userOf(
   args: CredentialsArguments,
 ): { readonly user: string; readonly password: string } | null {
@@ -28,13 +31,13 @@ export function userOf(
   return { user, password: readOptionFile('--password-file', file).replace(/\r?\n$/, '') }
 }
 
-/** @returns the header `authorization` for http listeners; null: there is no login. */
+/** Returns the `authorization` header for http listeners, or null if there is no login. */
 export function authorizationOf(args: CredentialsArguments): string | null {
   const user = userOf(args)
   return user === null ? memberLogin(args) : basicAuthorization(user)
 }
 
-/** Says how a command reaches http listeners as a process of the cluster. */
+/** Returns the settings with which a command connects to http listeners as a process of the cluster. */
 export const memberAccessOf = (args: SecretArguments & TlsArguments) => ({
   authorization: memberLogin(args),
   tls: tlsOf(args),

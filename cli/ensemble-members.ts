@@ -43,7 +43,7 @@ export function parseMembers(text: string, what: string): EnsembleMember[] {
   })
 }
 
-/** Reads `coordinator-4`, or 4. */
+/** Parses a member's number from `coordinator-4` or `4`. */
 export function numberOf(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
   if (number >= 1 && number <= 127) return number
@@ -91,7 +91,9 @@ export const configJson = ({ rows, version }: EnsembleConfig) => ({
 export const clientAddressesOf = ({ rows }: EnsembleConfig) =>
   rows.map(({ clientHost, clientPort }) => ({ host: plainHost(clientHost), port: clientPort }))
 
-/** @param stateOf - tells the state of a member by its client address. Default: no states are shown. */
+/**
+ * @param stateOf - returns the state of the member with this client address. Default: no states are shown.
+ */
 export function configText(config: EnsembleConfig, stateOf?: (client: string) => string): string {
   const rows = configJson(config).members.map(({ number, role, peer, client }) => [
     String(number),

@@ -21,7 +21,9 @@ export interface EnsembleArguments extends SecretArguments, TlsArguments {
   readonly timeout: string
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
-  /** True: the work may take any time. Otherwise all together must end within `timeout`. */
+  /**
+   * Whether the work may take any time. Otherwise connecting and working together must end within `timeout`.
+   */
   readonly endless?: boolean
 }
 
@@ -43,7 +45,7 @@ export async function withEnsemble<Result>(
     ...(tls && { tls }),
   })
   let problem = ''
-  // This request gets the first error that says why no coordinator can be reached.
+  // Send a request only to capture the first connection error, for the timeout's message.
   client.exists('/').catch((error: Error) => {
     problem = `: ${error.message}`
   })
@@ -72,14 +74,17 @@ export async function withEnsemble<Result>(
 }
 
 /**
- * The access list of new znodes. A secret or a member's certificate keeps them for the cluster; otherwise all
- * may use them.
+ * Returns the login and the ACL for new znodes. With a secret or a member's certificate, only the cluster may
+ * access them. Otherwise everybody may.
  */
 export function accessOf(args: EnsembleArguments, tls = tlsOf(args)): TreeAccess {
   return tls?.unit === MEMBER_UNIT ? CERTIFIED_TREE : treeAccess(secretOf(args))
 }
 
-/** @throws no user could open the znodes that this session creates, not even the session itself. */
+/**
+ * @throws if the coordinators ignored our certificate. Nobody, not even this session, could then access the
+ * znodes that it creates.
+ */
 async function checkTaken(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
   if (identities.some(({ scheme, user }) => scheme === MEMBER_ID.scheme && user === MEMBER_ID.id)) return

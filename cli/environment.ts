@@ -4,8 +4,9 @@ import { writtenOptions } from './unused-options.ts'
 const PREFIX = 'CATENARY_'
 
 /**
- * Ignores `CATENARY_...` variables that are no options of this command: they may be meant for another one.
- * This runs before yargs refuses unknown options, and leaves those of the command line.
+ * Ignores `CATENARY_...` variables that are not options of this command, because they may be meant for
+ * another command. This runs before yargs rejects unknown options. Options on the command line are not
+ * dropped.
  */
 export function dropForeignVariables(argv: Arguments, yargs: Argv): void {
   // All options that the command declares; the types of yargs do not contain this method.

@@ -1,6 +1,6 @@
 /**
- * Asks each coordinator for its state with ZooKeeper's words `srvr` and `envi`, which need neither a majority
- * nor a session.
+ * Asks each coordinator for its state with ZooKeeper's four-letter words `srvr` and `envi`, which need
+ * neither a majority nor a session.
  */
 
 import { addressText } from '../protocol/address.ts'
@@ -15,7 +15,7 @@ export interface SeenMember {
   /** `host:port` for clients. */
   readonly client: string
   readonly answers: boolean
-  /** Whether it has a leader, which means that there is a majority. */
+  /** Whether the member knows a leader, which means that a majority is up. */
   readonly serves: boolean
   readonly state: string
 }
@@ -36,7 +36,7 @@ async function lookAt(address: Address, tls: TlsSource | null): Promise<SeenMemb
   return { client, answers: true, serves: !isWaiting, state }
 }
 
-/** The facts that a coordinator tells of itself and its machine, by name; empty if it tells none. */
+/** Returns what a coordinator reports about itself and its machine, by name. Empty if it reports nothing. */
 export async function environmentOf(
   address: Address,
   tls: TlsSource | null,

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
- * Starts the command of a cluster from the bundle, because loading its modules one by one would take most of
- * its time. The other commands run unbundled: they find pages and workers beside their own modules.
+ * The entry point. Cluster commands run from the bundle, because loading their modules one by one would take
+ * most of their run time. The other commands run unbundled, because they look for pages and workers next to
+ * their own modules.
  */
 import { CLUSTER_COMMANDS, loaderOf } from './cluster-commands.ts'
 

@@ -3,8 +3,8 @@ import { asChainId, asMillis, asServerId } from '../protocol/ids.ts'
 import type { ClusterTree } from './cluster-tree.ts'
 
 /**
- * Shows the cluster as the manager sees it, so that a command can foresee by the manager's own rules what the
- * manager will do. It lacks what the manager hears from one moment to the next, such as reports.
+ * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
+ * will do. The view lacks short-lived data, such as the replicas' reports.
  */
 export const managerView = ({ options, servers, chains, drains, orders }: ClusterTree): ManagerView => ({
   nowMs: asMillis(0),

@@ -14,7 +14,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   cities: [1, Number.POSITIVE_INFINITY],
 }
 
-/** Checks all numbers for yargs, which reads `--port abc` as NaN. */
+/** Validates all numeric options, because yargs reads `--port abc` as NaN. */
 export function refuseNumbers(argv: Arguments): true {
   for (const [name, [min, max]] of Object.entries(BOUNDS)) {
     const value = argv[name]

@@ -1,4 +1,4 @@
-/** Processes that have no logins only listen on loopback, unless the operator insists. */
+/** A process without logins listens only on loopback, unless the operator overrides that. */
 
 import { lookup } from 'node:dns/promises'
 import { BlockList } from 'node:net'
@@ -25,7 +25,7 @@ LOOPBACK.addAddress('::1', 'ipv6')
  * Refuses an address that other machines can reach if there are no logins.
  * @param host - an address, or a name all of whose addresses have to be loopback.
  * @param option - the option that named it, for the message.
- * @throws {UsageError} other machines could do everything.
+ * @throws {UsageError} if other machines would get full access.
  * @example
  * await refuseOpenBind(args, args.host, '--host')
  */

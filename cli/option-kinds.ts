@@ -3,13 +3,13 @@
 /** An option that is on or off, and off by default. */
 export const flag = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
 
-/** An option that is on unless `--no-` stands before its name. */
+/** An option that is on unless it is given as `--no-<name>`. */
 export const flagOn = (describe: string) => ({ type: 'boolean', default: true, describe }) as const
 
-/** An option with a text; `undefined` if it is not given. */
+/** A string option. It is `undefined` if it is not given. */
 export const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
 
-/** A text that has a default. */
+/** A string option with a default. */
 export const textOr = (value: string, describe: string) =>
   ({ type: 'string', default: value, describe }) as const
 
@@ -21,6 +21,6 @@ export const numberOr = (value: number, describe: string) =>
 
 export const required = (describe: string) => ({ type: 'string', demandOption: true, describe }) as const
 
-/** One text or more. */
+/** One or more strings. */
 export const several = (describe: string) =>
   ({ type: 'string', array: true, demandOption: true, describe }) as const

@@ -9,7 +9,7 @@ import Table from 'cli-table3'
 const BROKEN_PIPE = 141
 const BUFFERED_MAX = 64 * 1024
 
-/** Ends quietly when the reader of standard output has seen enough, as `head` does. */
+/** Exits quietly when the reader of standard output closes the pipe, as `head` does. */
 export function endOnBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
@@ -74,7 +74,7 @@ export const say = (text: string): void => {
 
 export const sayJson = (data: unknown): void => say(JSON.stringify(data))
 
-/** Prints a message for people, who do not want it among the data. */
+/** Prints a message to standard error, so that it does not mix with the data. */
 export const note = (text: string): void => {
   process.stderr.write(`${text}\n`)
 }
@@ -85,7 +85,7 @@ export function fail(text: string): void {
   process.exitCode = 1
 }
 
-/** @param right - whether a column is aligned to the right. Default: those that hold only numbers are. */
+/** @param right - whether each column is right-aligned. Default: columns that hold only numbers are. */
 export function table(
   head: readonly string[],
   rows: readonly (readonly (string | number)[])[],
@@ -98,7 +98,7 @@ export function table(
   return built.toString()
 }
 
-/** Writes a short time for a table: `250 ms`, `1.5 s`. */
+/** Formats a short duration for a table: `250 ms`, `1.5 s`. */
 export const msText = (ms: number): string =>
   ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 

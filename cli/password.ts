@@ -1,6 +1,6 @@
 /**
- * Reads passwords from a file, standard input or the keyboard. Other users of the machine could see a command
- * line.
+ * Reads passwords from a file, standard input or the keyboard. They are never arguments, because other users
+ * of the machine can see a command line.
  */
 
 import { text } from 'node:stream/consumers'
@@ -17,7 +17,7 @@ export const passwordFileOption = {
 
 const PASSWORD_CHARACTERS_MAX = 256
 
-/** @param options.file - null: ask for the password twice. */
+/** @param options.file - the file with the password, or null to prompt for it twice. */
 export async function newPassword(options: {
   readonly user: string
   readonly file: string | null

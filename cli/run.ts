@@ -24,12 +24,12 @@ export async function runUntilSignal(
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // The demo and tests start processes. These must not outlive their parent.
     process.once('disconnect', () => resolve('the parent is gone'))
-    process.channel?.unref() // listening must not keep a stopped process alive
+    process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })
   const running = await Promise.race([start(logger), asked])
   if (typeof running === 'string') {
     logger.info({ signal: running }, 'stopped before it was up')
-    process.exit(0) // what it waits for may never come
+    process.exit(0) // do not wait for the start, which may never finish
   }
   const signal = await asked
   for (const again of ['SIGTERM', 'SIGINT'] as const) process.once(again, () => process.exit(1))

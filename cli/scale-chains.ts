@@ -1,4 +1,4 @@
-/** Orders another number of chains, and says whether slots can move, and how far they are. */
+/** Changes the number of chains: writes the order, checks that slots can move, and reports the progress. */
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
@@ -16,11 +16,12 @@ import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
 import { managerView } from './manager-view.ts'
 
 /**
- * Orders that the cluster has `count` chains.
+ * Orders the cluster to have `count` chains.
  *
  * @param acl - the access list that this session gives to new znodes.
- * @returns their names.
- * @throws the cluster cannot have so many chains, or cannot get them at once. The message names the limit.
+ * @returns the names of the chains.
+ * @throws if the cluster cannot have that many chains, or cannot add them in one order. The message names the
+ * limit.
  */
 export async function orderChainCount(
   client: CoordinatorClient,
@@ -37,7 +38,8 @@ export async function orderChainCount(
   try {
     return await orderChains(client, count)
   } catch (error) {
-    // The coordinators do not tell how long a request may be. They close the connection if it is longer.
+    // The coordinators do not report their request size limit. They just close the connection if a request
+    // exceeds it.
     const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
     throw new Error(
@@ -47,7 +49,10 @@ export async function orderChainCount(
   }
 }
 
-/** The new options and one znode for each new chain are one request. Counts the chains that fit into it. */
+/**
+ * Returns how many chains one order can add. The new options and one znode per new chain must fit into one
+ * request.
+ */
 function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
   const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
   const order = { path: slotOrderPath('order-'), data: Buffer.from(slotOrderToJson(longest)), acl, flags: 0 }
@@ -55,7 +60,7 @@ function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
   return Math.floor((PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
 }
 
-/** @throws slots cannot be shared out anew now. The message says why. */
+/** @throws if slots cannot be redistributed now. The message says why. */
 export function checkSlotsMayMove(tree: ClusterTree): void {
   const obstacle = whySlotsStay(managerView(tree)) ?? workUnderWay(tree)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
@@ -68,7 +73,7 @@ function workUnderWay({ options, chains, removed, slotOrders }: ClusterTree): st
   return null
 }
 
-/** Says which chains are still to get slots, or to be removed; null: none. */
+/** Describes the chains that still wait for slots or for their removal, or returns null if there are none. */
 export function chainsUnderWay({ options, chains, slotOrders, notes }: ClusterTree): string | null {
   const growing = [...new Set(slotOrders.map(({ to }) => to))]
   const late =

@@ -1,9 +1,9 @@
-/** Tells which data servers have the session timeout of the cluster. */
+/** Reports which data servers use the cluster's session timeout. */
 import type { ClusterTree } from './cluster-tree.ts'
 
 type Tree = Pick<ClusterTree, 'options' | 'servers'>
 
-/** Says which servers are still to follow the setting; null: none is. */
+/** Describes the servers that have not adopted the setting yet, or returns null if there are none. */
 export function notYetTimed({ options, servers }: Tree): string | null {
   const wantedMs = options.sessionTimeoutMs
   const late = [...servers.values()]

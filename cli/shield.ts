@@ -1,10 +1,11 @@
 /**
  * Lets keys and values begin with a dash. yargs does not pass on what follows `--`, and reads a single `-` as
- * an option. This module therefore marks such words before yargs sees them, and removes the mark afterwards.
+ * an option. This module therefore marks such arguments before yargs sees them, and removes the mark
+ * afterwards.
  */
 import type { Arguments } from 'yargs'
 
-/** A character that no word of a command line can contain. */
+/** The mark: a character that no command-line argument can contain. */
 const SHIELD = '\0'
 
 export function shield(words: readonly string[]): string[] {

@@ -1,4 +1,4 @@
-/** Asks the data servers what each slot stores, and how often it is asked for. */
+/** Asks the data servers how much data each slot has, and how many requests it gets. */
 
 import { text } from 'node:stream/consumers'
 import { parseJsonOrThrow, type Schema } from '../protocol/json.ts'
@@ -27,7 +27,10 @@ async function ask<Answer>(
   return parseJsonOrThrow(schema, answer, (problem) => new Error(`its answer cannot be read: ${problem}`))
 }
 
-/** Lets one member of a chain read all of its data. @throws no member does it. */
+/**
+ * Returns the size of each slot of a chain. One member reads all of its data for this.
+ * @throws if no member answers.
+ */
 export async function sizesOfChain(args: Access, tree: ClusterTree, chain: string): Promise<SlotSizes> {
   let problem = 'no member of it serves'
   for (const source of sourcesOf(tree, chain)) {
@@ -49,7 +52,10 @@ export async function bytesOfSlots(args: Access, tree: ClusterTree): Promise<num
   return all
 }
 
-/** Returns the requests a second for each slot, at all servers together. @throws a server does not answer. */
+/**
+ * Returns the requests per second of each slot, summed over all servers.
+ * @throws if a server does not answer.
+ */
 export async function loadOfSlots(args: Access, { servers }: ClusterTree): Promise<number[]> {
   const asked = [...servers.values()].map((server) =>
     ask(args, server, '/slot-load', perSlotSchema).catch(({ message }: Error) => {

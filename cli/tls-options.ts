@@ -1,6 +1,6 @@
 /**
- * TLS options for servers and for commands. They name files, because a command line would show a key to
- * everybody.
+ * TLS options for servers and for commands. They name files, because a key on the command line would be
+ * visible to everybody.
  */
 
 import type { TlsFiles } from '../runtime/security/tls.ts'
@@ -31,7 +31,10 @@ export interface TlsArguments {
   readonly 'secret-file'?: string | undefined
 }
 
-/** @returns null: no TLS. @throws {UsageError} an option is missing. */
+/**
+ * Returns the TLS files, or null if TLS is off.
+ * @throws {UsageError} if an option is missing.
+ */
 export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean }): TlsFiles | null {
   const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca = null, 'tls-mutual': mutual } = args
   checkPair(args)
@@ -43,7 +46,10 @@ export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean
   return null
 }
 
-/** @returns null: no TLS. @throws {UsageError} an option is missing, or a file cannot be read. */
+/**
+ * Returns the TLS settings, or null if TLS is off.
+ * @throws {UsageError} if an option is missing, or a file cannot be read.
+ */
 export function tlsOf(args: TlsArguments): TlsOptions | null {
   const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca } = args
   checkPair(args)
@@ -55,8 +61,8 @@ export function tlsOf(args: TlsArguments): TlsOptions | null {
     cert === undefined || key === undefined
       ? null
       : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
-  // A member's certificate can replace the secret. The operator then only speaks with processes of the
-  // cluster.
+  // A member's certificate can replace the secret. The command then connects only to processes that also have
+  // a member's certificate.
   const isOperators = own !== null && args['secret-file'] === undefined && isMembers('--tls-cert', own.cert)
   return { ca: readOptionFile('--tls-ca', ca), ...own, ...(isOperators && { unit: MEMBER_UNIT }) }
 }

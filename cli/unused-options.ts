@@ -1,11 +1,12 @@
 /**
- * Refuses options that a command knows, but that would have no effect beside the others. Only the command
- * line counts: variables and a file of options may be meant for several calls.
+ * Rejects options that a command knows, but that have no effect in combination with its other options. Only
+ * the command line is checked, because environment variables and an options file may be meant for several
+ * calls.
  */
 import { UsageError } from './arguments.ts'
 
 /**
- * @param reason - goes on after the name of the option, as in "does nothing beside --list".
+ * @param reason - the text that follows the option's name, as in "does nothing beside --list".
  * @throws {UsageError} one of these options is on the command line.
  */
 export function refuseOptions(names: readonly string[], reason: string): void {

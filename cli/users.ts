@@ -1,4 +1,4 @@
-/** Reads and writes users, which are znodes that only the cluster's secret opens. */
+/** Reads and writes users. They are stored in znodes that only holders of the cluster's secret can access. */
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
@@ -28,7 +28,10 @@ export const GRANTS_HELP = [
   'A grant applies to the keys that begin with its prefix.',
 ].join(' ')
 
-/** Opens a session that may see users. @throws there is neither a secret nor a member's certificate. */
+/**
+ * Opens a session that may read the users.
+ * @throws if there is neither a secret nor a member's certificate.
+ */
 export function withUsers<Result>(
   args: EnsembleArguments,
   work: (client: CoordinatorClient) => Promise<Result>,
@@ -76,7 +79,7 @@ export function withoutGrants(had: readonly Grant[], removed: readonly Grant[]):
 export const grantsText = (grants: readonly Grant[]): string =>
   grants.length === 0 ? '(nothing)' : grants.map(textOfGrant).join(', ')
 
-/** Null: the znode does not hold a user. */
+/** A user in the list. `znode` is null if the znode's content is invalid. */
 interface ListedUser {
   readonly name: string
   readonly znode: UserZnode | null
@@ -109,7 +112,10 @@ export async function addUser(client: CoordinatorClient, name: string, znode: Us
   }
 }
 
-/** Changes a user, and tries again if somebody else did so meanwhile. @throws there is no such user. */
+/**
+ * Changes a user, and retries after a concurrent change.
+ * @throws if there is no such user.
+ */
 export async function changeUser(
   client: CoordinatorClient,
   name: string,

@@ -36,7 +36,7 @@ async function look(
   try {
     return reason(await readClusterTree(client))
   } catch (error) {
-    // A coordinator went away, and another one will answer.
+    // Retry: this coordinator is gone, and another one will answer.
     if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return error.message
     throw error
   }

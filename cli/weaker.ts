@@ -6,7 +6,10 @@ export const yesOption = {
   yes: flag('Agree to less safety for writes that were or will be acknowledged'),
 } as const
 
-/** Says what acknowledged writes lose by a change of the cluster's options; null: nothing. */
+/**
+ * Describes which guarantee for acknowledged writes a change of the options would weaken, or returns null if
+ * none.
+ */
 export function whatGetsWeaker(before: ClusterOptions, after: ClusterOptions): string | null {
   if (DURABILITIES.indexOf(after.durability) > DURABILITIES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
@@ -17,7 +20,7 @@ export function whatGetsWeaker(before: ClusterOptions, after: ClusterOptions): s
   return null
 }
 
-/** @throws the change makes acknowledged writes less safe, and nobody has agreed to that. */
+/** @throws if the change makes acknowledged writes less safe and the operator has not confirmed it. */
 export function refuseWeaker(before: ClusterOptions, after: ClusterOptions, yes: boolean): void {
   const loss = whatGetsWeaker(before, after)
   if (loss === null) return

@@ -52,7 +52,7 @@ export const childPath = (parent: string, name: string) => (parent === '/' ? `/$
 const sessionOf = ({ ephemeralOwner }: Stat) =>
   ephemeralOwner === 0n ? null : `0x${BigInt.asUintN(64, ephemeralOwner).toString(16)}`
 
-/** The znode's numbers. Other commands call `dataVersion` `--version`. */
+/** A znode's Stat as JSON. Its `dataVersion` is what other commands take as `--version`. */
 export const statJson = (stat: Stat) => ({
   dataVersion: stat.version,
   childrenVersion: stat.cversion,
@@ -105,12 +105,12 @@ export async function* descendants(
   }
 }
 
-/** Number of children that were ever created, which names the next sequential one. */
+/** Number of children that were ever created. It gives the number of the next sequential child. */
 export const createsOf = ({ cversion, numChildren }: Stat): number => Math.ceil((cversion + numChildren) / 2)
 
 const CREATES_AT_ONCE = 500
 
-/** Creates and deletes a child so many times, which advances the number of the next sequential one. */
+/** Creates and deletes a child `count` times, to advance the parent's sequence counter. */
 export async function skipNumbers(client: CoordinatorClient, child: string, count: number): Promise<void> {
   const pair: readonly MultiStep[] = [
     { type: 'create', path: child, data: null },

@@ -1,4 +1,4 @@
-/** The file of a backup. It gets its name only when it is complete and on the disk. */
+/** Writes and reads a backup file. The file gets its final name only when it is complete and durable. */
 
 import { createHash, type Hash } from 'node:crypto'
 import { createReadStream, existsSync, rmSync, statSync } from 'node:fs'
@@ -38,7 +38,7 @@ export class BackupWriter {
   #hash: Hash = createHash('sha256')
   #at = 0
   #items = 0
-  /** The beginning of the chain that is being written. */
+  /** The point in the file at which the current chain begins (see `rewind`). */
   #mark: { at: number; items: number; hash: Hash } | null = null
 
   private constructor(path: string, partial: string, file: FileHandle) {
@@ -51,7 +51,7 @@ export class BackupWriter {
   /** Removes the incomplete file if the process is interrupted. */
   readonly #onExit = () => rmSync(this.#partial, { force: true })
 
-  /** @throws the file exists already. */
+  /** @throws if the file already exists. */
   static async create(path: string, head: BackupHead): Promise<BackupWriter> {
     if (existsSync(path)) throw new Error(`${path} exists: name another file, or move that one away`)
     const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
@@ -96,7 +96,7 @@ export class BackupWriter {
     await this.#file.close()
     process.off('exit', this.#onExit)
     try {
-      await link(this.#partial, this.path) // unlike a rename, it replaces nothing
+      await link(this.#partial, this.path) // unlike a rename, a link never overwrites a file
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
       throw new Error(`${this.path} has appeared meanwhile; the backup is in ${this.#partial}`)
@@ -134,7 +134,7 @@ interface BackupVisitor {
 
 /**
  * Reads a whole backup and checks all of it: checksums, counts, the SHA-256, and that nothing is missing.
- * @throws {BackupDamagedError} what is wrong, and where.
+ * @throws {BackupDamagedError} with a message that says what is wrong, and where.
  */
 export async function readBackup(
   path: string,
@@ -174,7 +174,7 @@ class Order {
   #head: BackupHead | null = null
   #chain: ChainHead | null = null
   #chains: ChainHead[] = []
-  /** The items and keys of this chain that have come. */
+  /** Number of items and keys of the current chain that have been read so far. */
   #came = { items: 0, keys: 0 }
   #items = 0
   #znodes = 0
@@ -234,7 +234,10 @@ class Order {
   }
 }
 
-/** Looks at the format first, because the head of a newer format may have other fields. */
+/**
+ * Parses the backup's header. It checks the format number first, because a newer format may have other
+ * fields.
+ */
 function headOf(block: Block): BackupHead {
   const { format } = jsonOf(v.object({ format: v.number() }), block)
   if (format !== 1 && format !== 2)

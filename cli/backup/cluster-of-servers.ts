@@ -6,7 +6,7 @@ import { hearServers } from '../recover/from-servers.ts'
 import type { StoreArguments } from '../store.ts'
 import type { BackedUp } from './take-backup.ts'
 
-/** Learns from data servers alone what a backup has to know about the cluster. */
+/** Collects what a backup needs to know about the cluster from the data servers, without the coordinators. */
 export async function clusterOfServers(
   args: StoreArguments,
   addresses: readonly string[],

@@ -10,15 +10,15 @@ import { SavedCollections } from './saved-collections.ts'
 interface Restored {
   readonly stored: number
   /**
-   * Keys that have expired by this machine's clock. They are sent, too: only the cluster's clock may delete
-   * them.
+   * Number of keys that have expired by this machine's clock. They are still restored, because only the
+   * cluster's clock decides about expiry.
    */
   readonly expired: number
 }
 
 /**
- * Stores every key of a backup, with its time of expiry.
- * @throws the first write that failed, or damage in the file. Earlier writes stay.
+ * Stores every key of a backup, with its expiry time.
+ * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreBackup(
   path: string,

@@ -12,25 +12,25 @@ import type { Key } from '../../protocol/ids.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord, MembersRecord } from '../records/record.ts'
 
-/** A part that holds a member. */
+/** A part of a stored collection that holds one of its members. */
 type MemberPart = Part & { readonly type: CollectionType }
 const isMember = (part: Part): part is MemberPart => part.type !== null
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Makes records of the items of one chain. They come in the order of their keys: the tombstones of dead
- * collections before all members, and the members of each collection side by side.
+ * Converts the stored items of one chain to import records. Items arrive in key order: the tombstones of
+ * deleted collections come before all members, and the members of each collection are adjacent.
  */
 export class SavedCollections {
-  /** The beginning of the keys of all parts, for each dead collection. */
+  /** The key prefixes of the parts of deleted collections. */
   readonly #dead = new Set<Key>()
-  /** The collection whose members come. */
+  /** The collection whose members are being read. */
   #open: { readonly siblings: Key; readonly batch: MemberBatch } | null = null
-  /** Times to live of collections whose keys come before the members. */
+  /** Expiry records of collections whose key was read before their members. They are returned at the end. */
   readonly #early: MembersRecord[] = []
 
-  /** Returns the records that are complete with this item. It copies the bytes that it needs. */
+  /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportRecord[] {
     const { key } = item
     const part = partIn(key)
@@ -66,7 +66,10 @@ export class SavedCollections {
   }
 }
 
-/** Returns null for a collection that never expires: its members say everything. */
+/**
+ * Converts an item to a record. Returns null for a collection without an expiry, because its members are
+ * enough to restore it.
+ */
 function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportRecord | null {
   const root = rootOf(value)
   const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null

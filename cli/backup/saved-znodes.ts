@@ -1,4 +1,4 @@
-/** The coordinators' znodes in a backup: all that outlive a process, each as it was when it was read. */
+/** The coordinators' znodes in a backup: all except the ephemeral ones, each as it was when it was read. */
 
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -44,7 +44,7 @@ export async function readZnodes(client: CoordinatorClient): Promise<SavedTree> 
   return { blocks, count, refused }
 }
 
-/** @returns null for an ephemeral or deleted znode; its path if we may not read it. */
+/** Reads one znode. Returns null if it is ephemeral or deleted, and its path if we may not read it. */
 async function readZnode(client: CoordinatorClient, path: string): Promise<SavedZnode | string | null> {
   try {
     const [{ data, stat }, { acl }] = await Promise.all([client.getData(path), client.getAcl(path)])
@@ -73,16 +73,16 @@ interface RestoredTree {
 }
 
 /**
- * Whether a znode may return from a backup. In the cluster's own tree, only the users may. The rest describes
- * the cluster that was copied, or holds orders for it, such as to move slots or to drain a server.
+ * Whether a znode is restored from a backup. In the cluster's own tree, only the users are. The rest
+ * describes the old cluster, or holds orders for it, such as to move slots or to drain a server.
  */
 const isRestored = (path: string) =>
   !isInTree(path) || path === TREE || path === PATHS.users || path.startsWith(`${PATHS.users}/`)
 
 /**
- * Restores znodes, parents first. Existing ones stay, unless `overwrite` is set.
- * A client may still remember a version or a sequential name from before. Both counters therefore go on from
- * where they were, so that neither gets a second meaning.
+ * Restores znodes, parents first. Existing ones stay, unless `overwrite` is set. A client may still remember
+ * a version or a sequential name from before. Both counters are therefore restored too, so that no version or
+ * name is used twice.
  */
 export async function restoreZnodes(
   client: CoordinatorClient,
@@ -102,7 +102,7 @@ export async function restoreZnodes(
   return result
 }
 
-/** Steps of one transaction. With paths of usual length, so many fit into a packet. */
+/** Maximum number of steps per transaction. With paths of usual length, this many fit into a packet. */
 const STEPS_MAX = 2000
 
 async function restoreZnode(
@@ -113,7 +113,7 @@ async function restoreZnode(
   const data = Buffer.from(text, 'base64')
   const stat = await client.exists(path)
   if (stat !== null && !overwrite) return 'kept'
-  // The cluster's own znodes get the access list of our session, which has the cluster's present secret.
+  // The cluster's own znodes get our session's ACL, which is based on the cluster's current secret.
   const isOwn = isInTree(path)
   if (stat === null) {
     const list = isOwn ? {} : { acl }
@@ -128,8 +128,8 @@ async function restoreZnode(
 }
 
 /**
- * Writes a znode as often as its version says. Each transaction ends with the data, so nobody sees it
- * without.
+ * Writes a znode `times` times, to restore its version. The last write of each transaction holds the data, so
+ * no reader sees the znode empty.
  */
 async function write(
   client: CoordinatorClient,

@@ -21,13 +21,13 @@ import type { ClusterTree } from '../cluster-tree.ts'
 import { BackupWriter } from './backup-file.ts'
 import type { SavedTree } from './saved-znodes.ts'
 
-/** A server that sends nothing for so long is given up. */
+/** A server that sends nothing for this long counts as failed. */
 const SILENT_MS = 30_000
 const TRIES = 5
 /** Pause before the second try. Each further pause is twice as long. */
 const PAUSE_MS = 100
 
-/** A backup begins again if slots change their chain meanwhile, but at most this often. */
+/** A backup restarts if slots move between chains meanwhile, but at most this many times. */
 const MOVES_MAX = 20
 
 class SlotsMovedError extends Error {}
@@ -45,7 +45,7 @@ interface TakeOptions {
 export interface Told {
   onBegun?(keys: number): void
   onKeys?(count: number): void
-  /** Called when a server could not go on. Its chain is then copied again. */
+  /** Called when a server fails during the copy. Its chain is then copied again. */
   onTrouble?(text: string): void
 }
 
@@ -67,7 +67,7 @@ export interface TakenBackup {
 
 /**
  * @param look - reads the cluster from the coordinators; called again before each try.
- * @throws a chain could not be copied. No file is left then.
+ * @throws if a chain could not be copied. No file is left then.
  */
 export async function takeBackup(
   path: string,
@@ -113,9 +113,7 @@ async function takeOnce(
   }
 }
 
-/**
- * @throws slots have moved from one chain to another while both were copied: keys may be missing, or twice.
- */
+/** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
 function checkSlots(heads: readonly ChainHead[]): void {
   if (heads.some(({ slots }) => slots === undefined)) return
   const all = heads.flatMap(({ slots = [] }) => slots)
@@ -160,7 +158,10 @@ interface Source {
   readonly httpPort: number
 }
 
-/** Lists the tail first: writes reach it last, and no other member waits for it. */
+/**
+ * Lists the servers to copy a chain from, the tail first: writes reach it last, and no other member waits for
+ * it.
+ */
 export function sourcesOf({ chains, servers }: BackedUp, chain: string): Source[] {
   const config = chains.find((found) => found.chain === chain)?.config ?? null
   const members = config === null ? [] : servingMembers(config).toReversed()
@@ -200,7 +201,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
   throw new BackupDamagedError('the connection broke')
 }
 
-/** @throws the server refuses; the message is its reason. */
+/** @throws if the server refuses. The message is the server's reason. */
 export async function askServer(
   { host, httpPort: port }: Omit<Source, 'name'>,
   path: string,

@@ -13,7 +13,7 @@ import { SearchProgress } from './search-progress.ts'
 import { jsonOf, verdictLines } from './verdict-text.ts'
 
 interface CheckFilesOptions {
-  /** Null: the file names its model. */
+  /** The model to check against, or null to use the model that each file names. */
   readonly model: ModelName | null
   readonly partition: boolean
   readonly html: string | null
@@ -29,10 +29,10 @@ const STATUS: Readonly<Record<Conclusion | 'unreadable', number>> = {
   unreadable: 2,
   unknown: 3,
 }
-/** Exit statuses of single files, in the order in which they decide the common one. */
+/** Exit statuses, worst first. The command exits with the worst status of any file. */
 const WORST_FIRST = [1, 2, 3, 0]
 
-/** Judges each file and prints the result. @returns the exit status. */
+/** Checks each file and prints the result. Returns the exit status. */
 export async function checkFiles(files: readonly string[], options: CheckFilesOptions): Promise<number> {
   const statuses = new Set<number>()
   for (const file of files) statuses.add(STATUS[await checkFile(file, options)])
@@ -90,7 +90,8 @@ async function writePage(path: string, name: string, verdict: Verdict, history: 
 }
 
 /**
- * Refuses another model than the file's. Only a history of single keys may also be checked as transactions.
+ * Refuses a model that differs from the file's. The exception: a history of single keys may also be checked
+ * as transactions.
  */
 function refuseOtherModel(written: ModelName, asked: ModelName | null): void {
   if (asked === null || asked === written) return

@@ -16,7 +16,7 @@ const CONCLUSIONS = {
   unknown: 'unknown',
 } as const
 
-/** The result for people. */
+/** Formats the result of a check for the terminal. */
 export function verdictLines(
   name: string,
   verdict: Verdict,

@@ -73,7 +73,7 @@ export const compareCommand = command({
   },
 })
 
-/** @throws {UsageError} an option does nothing in this way of running the command. */
+/** @throws {UsageError} if an option has no effect in the chosen mode of the command. */
 function refuseUnused(args: {
   readonly list: boolean
   readonly markdown: string | undefined

@@ -52,7 +52,8 @@ export const exportCommand = command({
         await exportAll(client, { file, prefix, format, target: await open() })
       })
     } finally {
-      // The reader of the pipe must not take an empty output for an empty store.
+      // Write the failure marker, so that the reader of the pipe does not mistake empty output for an empty
+      // store.
       if (!isConnected && file === '-') process.stdout.write(format.failure)
     }
   },
@@ -61,7 +62,7 @@ export const exportCommand = command({
 interface Format {
   readonly encoding: BufferEncoding
   textOf(record: ImportRecord): string
-  /** The end of an output that is incomplete. */
+  /** The marker that ends an incomplete output. */
   readonly failure: string
 }
 
@@ -76,7 +77,7 @@ interface Run {
   readonly file: string
   readonly prefix: string
   readonly format: Format
-  /** The open file; null: standard output. */
+  /** The open file, or null for standard output. */
   readonly target: WriteStream | null
 }
 
@@ -123,7 +124,8 @@ function openTarget(file: string, overwrite: boolean): Promise<WriteStream> {
   const stream = createWriteStream(file, { flags: overwrite ? 'w' : 'wx' })
   return new Promise((resolve, reject) => {
     stream.once('open', (fd) => {
-      // A replaced file keeps its rights, which may be too wide. Leave those of a terminal or a pipe.
+      // An overwritten file keeps its old permissions, which may be too open. Do not change those of a
+      // terminal or a pipe.
       if (fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
       resolve(stream)
     })

@@ -35,7 +35,7 @@ export const healthCommand = command({
   },
 })
 
-/** Makes the same checks for the health page of the live view. */
+/** Runs the checks of `catenary health` for the health page of the live view. */
 export async function healthPage(args: StatusArguments): Promise<LiveHealth> {
   const findings = await lookAtAll(args, await serversOrErrors(args))
   return {
@@ -46,7 +46,7 @@ export async function healthPage(args: StatusArguments): Promise<LiveHealth> {
   }
 }
 
-/** If no server answers, that is a finding like others: the coordinators are looked at all the same. */
+/** If no server answers, report that as a problem, and still check the coordinators. */
 const serversOrErrors = (args: StatusArguments): Promise<readonly ServerStatus[]> =>
   askServersOf(args).catch((error: Error) => {
     if (error.name === 'UsageError') throw error

@@ -51,11 +51,13 @@ export const importCommand = command({
     const source = await openInput(args.file, HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
-      // An RDB file that was cut off at its first bytes must not count as a file without lines.
+      // Also check the file name, so that an RDB file truncated in its first bytes is not read as an empty
+      // text file.
       if (isRdb(source.first) || args.file.endsWith('.rdb')) {
         const { name } = source
         const fd = source.file?.fd ?? (await keepInFile(source.chunks))
-        // The check may take minutes, in which a client would not answer its servers. So it connects later.
+        // Check the file before connecting. The check may block for minutes, and a client could not answer
+        // its servers meanwhile.
         const records = checkRdb({ fd, name }, { database, fromKey: fromLine })
         await withStore(args, (client) => importRdb(client, records, { name, ...run }))
       } else if (database === null) await withStore(args, (client) => importAll(client, run))
@@ -104,7 +106,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
   try {
     bad = await importLines(run, importer, progress)
   } catch (error) {
-    // A signal has destroyed the stream, which then fails. That is no problem of the input.
+    // If a signal destroyed the stream, the error is not a problem of the input.
     if (signal === null) problem = (error as Error).message
   }
   await importer.drain()
@@ -120,7 +122,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
   exitAfter(signal)
 }
 
-/** Begins a put for each line, until a put fails. @returns the number of bad lines that were left out. */
+/** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
 async function importLines(
   { source, fromLine, skipBad }: Run,
   importer: Importer,
@@ -142,7 +144,7 @@ async function importLines(
   return bad
 }
 
-/** Reads a record. Null: the line is empty. A string says what is wrong with the line. */
+/** Parses a line. Returns the record, null for an empty line, or an error message. */
 function recordOf({ bytes }: NumberedLine): ImportRecord | string | null {
   if (bytes === null) return `longer than ${RECORD_BYTES_MAX} bytes`
   return bytes.length === 0 ? null : parseRecord(bytes)

@@ -67,11 +67,11 @@ export const natsGatewayCommand = command({
 const EVERYTHING = 'read and write all keys'
 
 /**
- * Describes the rights of all clients of the broker: the gateway does not know them, and acts in one name.
- * @throws {UsageError} they could do everything in a cluster that has users.
+ * Describes what the broker's clients may do. The gateway cannot tell them apart, and uses one login for all.
+ * @throws {UsageError} if they would get the operator's rights without `--insecure`.
  */
 function rightsOfAskers(args: InferredOptionTypes<typeof options>): string {
-  // Over nats the servers have no logins: the accounts of the broker decide.
+  // Over nats the servers have no logins, because the broker's accounts control access.
   if (args.transport.startsWith('nats:')) return EVERYTHING
   if (args.user !== undefined) return `do what the user ${args.user} may: \`catenary user list\` shows it`
   const tls = tlsOf(args)

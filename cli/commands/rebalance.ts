@@ -68,7 +68,7 @@ export const rebalanceCommand = command({
   },
 })
 
-/** Says what the manager will move next; null: the order has ended. */
+/** Describes the manager's next move, or returns null if the order has ended. */
 function stillUneven(tree: ClusterTree): string | null {
   if (!tree.orders.balance) return null
   return outOfShape(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'

@@ -105,7 +105,7 @@ export function withReplicas(
   return { chainReplicas: replicas === replicationFactor ? others : { ...others, [chain]: replicas } }
 }
 
-/** Says which chains do not have the members that they should have; null: all have. */
+/** Describes the chains that do not have their wanted members yet, or returns null if all do. */
 export function outOfShape(tree: ClusterTree, only: string | undefined): string | null {
   const stories = tree.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []

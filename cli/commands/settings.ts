@@ -67,13 +67,16 @@ export const settingsCommand = command({
   },
 })
 
-/** @throws the cluster cannot follow. */
+/** @throws if the cluster's replication protocol does not allow this change. */
 export function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
   if (hasFixedMembers(now.replication) && (change.replicationFactor ?? change.autoBalance) !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
 }
 
-/** Says which servers do not follow the durability of the cluster yet; null: all that run do. */
+/**
+ * Describes the servers that do not use the cluster's durability setting yet, or returns null if all running
+ * servers do.
+ */
 export function notYetDurable(tree: ClusterTree): string | null {
   const others = [...tree.servers.values()].flatMap(({ server, durability }) =>
     durability === undefined || durability === tree.options.durability ? [] : [`${server} has ${durability}`],

@@ -55,7 +55,7 @@ export const statusCommand = command({
   handler: async (args) => (args.watch ? watch(args) : say(await statusText(args, args.json))),
 })
 
-/** Shows the status again and again. It connects anew each time, as a new client would. */
+/** Shows the status repeatedly. It reconnects each time, as a new client would. */
 async function watch(args: Arguments): Promise<void> {
   const onTerminal = process.stdout.isTTY && !args.json
   let stopped = false
@@ -70,7 +70,7 @@ async function watch(args: Arguments): Promise<void> {
       say(`${onTerminal ? HOME_AND_CLEAR : ''}${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`)
     await Promise.race([stop, sleep(EVERY_MS, undefined, { ref: true })])
   }
-  process.exit(0) // rather than wait for an answer that nobody will see
+  process.exit(0) // do not wait for a pending status request
 }
 
 /** Adds what the coordinators say about the chains if no server answers. */
@@ -88,8 +88,8 @@ const isForGood = (error: Error & { code?: unknown }) =>
   error.name === 'UsageError' || error.code === 'BAD_ARGUMENT'
 
 /**
- * Asks each server by itself. A normal client fails if no server serves, as after a restart without
- * coordinators.
+ * Asks each server directly. A normal client fails if no server is serving, for example after a restart
+ * without coordinators.
  */
 async function askOneByOne(args: StatusArguments, failure: Error): Promise<ServerStatus[]> {
   if (isForGood(failure)) throw failure
@@ -102,7 +102,10 @@ async function askOneByOne(args: StatusArguments, failure: Error): Promise<Serve
   )
 }
 
-/** Asks all data servers for their status. @throws none of them answers. */
+/**
+ * Asks all data servers for their status.
+ * @throws if none of them answers.
+ */
 export const askServersOf = (args: StatusArguments): Promise<readonly ServerStatus[]> =>
   withStore(args, (client) => client.status()).catch((error: Error) => askOneByOne(args, error))
 

@@ -1,4 +1,4 @@
-/** `catenary compare` for people: a plan, progress, a table, a report and an exit status. */
+/** The terminal interface of `catenary compare`: the plan, progress, a table, a report and an exit status. */
 
 import { setMaxListeners } from 'node:events'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -125,7 +125,10 @@ function finish(store: ResultsStore, out: string, isInterrupted: boolean): numbe
   return results.problems.length > 0 ? 1 : 0
 }
 
-/** Leaves out missing stores when it estimates the time. The report still names them as missing. */
+/**
+ * Returns the plan without the stores that are missing, for the time estimate. The report still lists them as
+ * missing.
+ */
 async function presentPart(plan: Plan): Promise<Plan> {
   const missing = new Set<string>()
   for (const system of ALL_SYSTEMS) if ((await system.missing()) !== null) missing.add(system.id)
@@ -157,7 +160,7 @@ async function addFigures(store: ResultsStore, quick: boolean, signal: AbortSign
       figures.push(figure)
       store.results.figures = figures
       store.save()
-      await new Promise((resolve) => setImmediate(resolve)) // signals are heard in between
+      await new Promise((resolve) => setImmediate(resolve)) // yield, so that signals are handled
       if (signal.aborted) return
     }
 }

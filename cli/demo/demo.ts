@@ -18,7 +18,7 @@ import { faultTable, growthTable, nextSteps, verdictText } from './report.ts'
 import { type Verdict, verify } from './verify.ts'
 
 interface DemoOptions {
-  /** Directory for the data; null: a temporary one, which is removed at the end. */
+  /** Directory for the data, or null for a temporary one that is removed at the end. */
   readonly data: string | null
   readonly exit: boolean
   readonly durability: Durability

@@ -1,4 +1,4 @@
-/** The faults of the demo, and what each costs. */
+/** The faults that the demo injects, and the measurement of their effect. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import type { Load, Stretch } from './load.ts'
@@ -14,7 +14,7 @@ export interface FaultReport {
 export interface Fault {
   readonly what: string
   readonly readShare: number
-  /** Chooses the processes to kill, when it is time. */
+  /** Chooses the processes to kill, just before the fault. */
   victims(cluster: LocalCluster): Promise<string[]>
   /** How long the processes stay dead. */
   readonly downMs: number

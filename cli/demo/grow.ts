@@ -12,7 +12,7 @@ export interface GrowthReport {
 
 const CALM_MS = 2000
 
-/** Starts the spare server, and lets the clients work without pauses, so that their rates mean something. */
+/** Starts the spare server, and runs the clients at full speed, so that their throughput is meaningful. */
 export async function grow(
   cluster: LocalCluster,
   load: Load,

@@ -8,7 +8,7 @@ export interface Stretch {
   reads: number
   writes: number
   errors: number
-  /** Longest time without a completed read (write). */
+  /** Longest time without a completed read. The next field is the same for writes. */
   readStallMs: number
   writeStallMs: number
   /** Time of the slowest operation. */
@@ -22,15 +22,18 @@ interface Counter {
   unknown: number
 }
 
-/** A reader and a writer together begin an operation in this interval. */
+/** One reader and one writer together start one operation per this interval. */
 const PAIR_INTERVAL_MS = 8
 
 export class Load {
-  /** Acknowledged values by key, for keys that only one write has used. */
+  /** Acknowledged values by key. Each of these keys is written only once. */
   readonly acknowledged = new Map<string, string>()
   readonly counters = new Map<string, Counter>()
   wrongReads = 0
-  /** False: each worker begins its next operation as soon as the last one has succeeded. */
+  /**
+   * Whether workers start operations at fixed intervals. If false, each starts its next operation as soon as
+   * the last one has succeeded.
+   */
   isPaced = true
   #readShare = 0.95
   #stopped = false
@@ -49,9 +52,9 @@ export class Load {
   }
 
   /**
-   * Sets the share of reads to 0.95 or 0.5. Readers and writers are different workers, because one that waits
-   * for a write cannot show that reads go on. Each begins operations at fixed intervals, and does not make up
-   * for missed ones.
+   * Sets the share of reads to 0.95 or 0.5. Readers and writers are different workers, because a worker that
+   * is blocked on a write could not show that reads continue. Each begins operations at fixed intervals, and
+   * does not make up for missed ones.
    */
   set readShare(share: number) {
     this.#readShare = share
@@ -125,7 +128,7 @@ export class Load {
     if (found?.text() !== city.value) this.wrongReads++
   }
 
-  /** Writes a new key, which shows lost writes, or increments a counter, which shows repeated ones. */
+  /** Writes a new key, to detect lost writes, or increments a counter, to detect duplicated writes. */
   async #write(client: Client, name: string): Promise<void> {
     const n = ++this.#written
     if (n % 2 === 0) {

@@ -6,7 +6,7 @@ import { clusterOption } from '../options.ts'
 
 const PORT = 8300
 
-/** @param busy - says why no process may be killed by hand at the moment; null: it may. */
+/** @param busy - returns the reason why the user may not kill a process now, or null if the user may. */
 export async function openDemoPage(cluster: LocalCluster, busy: () => string | null): Promise<Lab> {
   const names = new Map(
     [...cluster.coordinators, ...cluster.servers].map(({ name }) => [

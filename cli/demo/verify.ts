@@ -8,7 +8,7 @@ export interface Verdict {
   readonly lost: number
   readonly duplicated: number
   readonly wrongReads: number
-  /** Increments without an answer, which may count or not. */
+  /** Number of increments without an answer. They may or may not have been applied. */
   readonly unknown: number
 }
 

@@ -94,7 +94,7 @@ async function explore(
         `${count(search.states)} states, depth ${search.completeDepth}, ${count(search.frontier)} to go, ${count(Math.round(search.states / seconds))}/s`,
       )
     }
-    await new Promise((resolve) => setImmediate(resolve)) // Ctrl-C is heard
+    await new Promise((resolve) => setImmediate(resolve)) // yield, so that Ctrl-C is handled
   }
   tell(search, model, { ...run, seconds: (performance.now() - startedAt) / 1000 })
   if (search.violation !== null) process.exitCode = 1

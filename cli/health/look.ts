@@ -1,4 +1,4 @@
-/** Looks at every process of a cluster, as `catenary health` shows it. */
+/** Collects the state of every process of a cluster, for `catenary health`. */
 
 import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { ServerStatus } from '../../client/index.ts'
@@ -39,11 +39,14 @@ export async function lookAtAll(
   return { chains: chainsOf(servers), servers, coordinators, certificates, ...(tree !== null && { tree }) }
 }
 
-/** All members of the ensemble; those that were named, if it does not answer. */
+/**
+ * Returns the addresses of all members of the ensemble. If the ensemble does not answer, returns those on the
+ * command line.
+ */
 async function coordinatorAddresses(args: EnsembleArguments, tls: TlsSource | null): Promise<Address[]> {
   const named = [...parseServers(args.coordinator).addresses]
   if (!(await lookAtMembers(named, tls)).some(({ serves }) => serves)) return named
-  const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may name nobody
+  const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may list no members
   return config === null ? named : clientAddressesOf(config)
 }
 
@@ -61,7 +64,7 @@ function httpListenerOf({ server, address, httpPort }: DataServerStatus): [strin
   return address && httpPort ? [[server, { host: address.host, port: httpPort }]] : []
 }
 
-/** Days until the certificate that a process shows expires; null: it shows none. */
+/** Returns the days until a process's certificate expires, or null if it presents no certificate. */
 function certificateDays(address: Address, tls: TlsSource | null): Promise<number | null> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)

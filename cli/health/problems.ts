@@ -7,29 +7,29 @@ import type { SeenMember } from '../look-at-members.ts'
 import { notYetTimed } from '../session-timeouts.ts'
 
 export interface SeenCoordinator extends SeenMember {
-  /** Null: it does not say. */
+  /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
   readonly freeMiB: number | null
 }
 
-/** Everything that a look at all processes has brought. */
+/** The collected state of all processes. */
 export interface Findings {
   readonly chains: readonly ChainPicture[]
   readonly servers: readonly ServerStatus[]
   readonly coordinators: readonly SeenCoordinator[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
-  /** Settings and registrations. Absent: the coordinators did not show them. */
+  /** Settings and registrations. Absent if they could not be read from the coordinators. */
   readonly tree?: Pick<ClusterTree, 'options' | 'servers'>
 }
 
 /** A coordinator needs room for its next snapshots. */
 const COORDINATOR_FREE_MIB_MIN = 64
 const CERTIFICATE_DAYS_MIN = 14
-/** A replica that lacks more entries than this hardly keeps up. */
+/** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
 
-/** One sentence for each problem, with its cure. Empty: all is well. */
+/** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
 export function problemsOf(findings: Findings): string[] {
   const { chains, servers } = findings
   return [
@@ -46,8 +46,8 @@ export function problemsOf(findings: Findings): string[] {
 }
 
 /**
- * Members of chains that do not answer. A server that was replaced, or taken away, is no problem, although
- * the others remember it.
+ * Reports members of chains that do not answer. A server that was replaced or removed is not reported, even
+ * if other servers still remember it.
  */
 function silentServers({ chains, servers }: Findings): string[] {
   if (servers.every(({ error }) => error !== null))
@@ -80,7 +80,10 @@ function coordinatorProblems({ coordinators }: Findings): string[] {
   ]
 }
 
-/** Tells if coordinators run another version than the data servers. `alarmsOf` compares only the latter. */
+/**
+ * Reports coordinators that run another version than the data servers. `alarmsOf` compares only the data
+ * servers.
+ */
 function versionProblems({ coordinators, servers }: Findings): string[] {
   const told = statusesOf(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
@@ -104,7 +107,10 @@ function chainProblems(picture: ChainPicture): string[] {
   return problems
 }
 
-/** Servers without a lease, although the coordinators work. Without coordinators, nobody has one. */
+/**
+ * Reports servers that have no lease although the coordinators work. Without coordinators, no server has a
+ * lease.
+ */
 function leaseProblems({ servers, coordinators }: Findings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
   return statusesOf(servers).flatMap(({ server, leaseMs }) =>

@@ -9,10 +9,10 @@ import { eachOf } from './each-of.ts'
 
 /** Znodes that are copied at a time. */
 const OUTSTANDING = 32
-/** Trees that each ensemble keeps for itself. */
+/** Subtrees that are not copied, because each ensemble has its own. */
 const OWN: readonly string[] = ['/zookeeper', TREE]
 const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
-/** How many children are created, at most, so that a counter goes on where it was. */
+/** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
 const CREATES_MAX = 100_000
 
 /** How Apache ZooKeeper marks containers, and znodes with a TTL, in `ephemeralOwner`. */
@@ -24,7 +24,9 @@ export class ZnodeCopy {
   readonly #from: CoordinatorClient
   readonly #to: CoordinatorClient
   readonly #onCopied: () => void
-  /** Number of children that were ever created, by parent. It names the next sequential one. */
+  /**
+   * Number of children that were ever created, by parent. It gives the number of the next sequential child.
+   */
   readonly #creates = new Map<string, number>()
   ephemerals = 0
   /** Paths and reasons of what could not be copied. */
@@ -37,7 +39,10 @@ export class ZnodeCopy {
     this.#onCopied = onCopied
   }
 
-  /** Copies a znode and all below it, over what is there. Ephemeral ones belong to their sessions. */
+  /**
+   * Copies a znode and everything below it, overwriting existing znodes. Ephemeral znodes are skipped,
+   * because they belong to their sessions.
+   */
   async all(path: string): Promise<void> {
     await this.#from.sync(path)
     await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
@@ -51,7 +56,7 @@ export class ZnodeCopy {
     await eachOf(this.#creates.entries(), OUTSTANDING, ([parent, creates]) => this.#count(parent, creates))
   }
 
-  /** @returns the paths of the children. */
+  /** Copies one znode, and returns the paths of its children. */
   async #copy(path: string): Promise<readonly string[]> {
     try {
       const [{ data, stat }, { acl }, names] = await Promise.all([
@@ -95,7 +100,7 @@ export class ZnodeCopy {
     }
   }
 
-  /** Creates and deletes children until the next sequential one gets the number that it would get there. */
+  /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
   async #count(parent: string, wanted: number): Promise<void> {
     const stat = await this.#to.exists(parent)
     const missing = stat === null ? 0 : wanted - createsOf(stat)

@@ -1,7 +1,7 @@
 /**
  * Calls `work` for every item, for up to `width` of them at a time.
  *
- * @throws the first error. Calls that are under way then go on.
+ * @throws the first error. Calls that have already started keep running.
  */
 export async function eachOf<Item>(
   items: Iterator<Item> | AsyncIterator<Item>,

@@ -14,7 +14,7 @@ interface Options {
   readonly skipBad: boolean
 }
 
-/** Keys after which signals are heard, even if nothing has to be stored. */
+/** The import yields after this many keys, so that signals are handled even if no key has to be stored. */
 const KEYS_PER_PAUSE = 1000
 
 const FATES: readonly (readonly [Fate, string])[] = [
@@ -24,7 +24,10 @@ const FATES: readonly (readonly [Fate, string])[] = [
   ['unwanted', 'not asked for'],
 ]
 
-/** Checks a whole RDB file, and says what will become of its keys. @throws the file cannot be imported. */
+/**
+ * Checks a whole RDB file, and reports what will happen to its keys.
+ * @throws if the file cannot be imported.
+ */
 export function checkRdb({ fd, name }: { fd: number; name: string }, selection: Selection): RdbRecords {
   let records: RdbRecords
   try {
@@ -41,7 +44,7 @@ export function checkRdb({ fd, name }: { fd: number; name: string }, selection: 
 }
 
 /**
- * Stores what a checked file holds, and names everything that cannot be stored here.
+ * Stores what a checked file holds, and lists everything that cannot be stored here.
  *
  * @throws if a key could not be stored, or something was left out.
  */

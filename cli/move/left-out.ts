@@ -1,6 +1,6 @@
-/** Names what another store holds and this one cannot take. */
+/** Reports the items of another store that cannot be stored here. */
 
-/** Items that are named at the end of an import. */
+/** Maximum number of items that are listed at the end of an import. */
 const NAMED_MAX = 100
 
 /** Shows what was left out, a line for each. */
@@ -10,7 +10,10 @@ function listed(leftOut: readonly string[]): string {
   return `this cannot be stored here:\n${lines.map((line) => `  ${line}`).join('\n')}`
 }
 
-/** Ends an import that is complete. @throws something was left out. */
+/**
+ * Call this at the end of an import.
+ * @throws if any item was left out.
+ */
 export function complainOf(leftOut: readonly string[]): void {
   if (leftOut.length > 0) throw new Error(`everything else is stored, but ${listed(leftOut)}`)
 }

@@ -11,7 +11,8 @@ const CHUNK_BYTES = 256 * 1024
 /**
  * Reads an open file from its beginning, piece by piece. The caller may keep the bytes that it takes.
  *
- * The check and the import read the same open file, because Redis may meanwhile save another one by its name.
+ * The check and the import read the same open file, because Redis may meanwhile replace the file at that
+ * path.
  */
 export class RdbFile implements RdbSource {
   readonly #fd: number
@@ -64,7 +65,7 @@ export class RdbFile implements RdbSource {
 }
 
 /**
- * Copies a stream into a temporary file, so that it can be read twice. The file loses its name at once, so no
+ * Copies a stream into a temporary file, so that it can be read twice. The file is unlinked at once, so no
  * copy of the data stays behind, however this process ends.
  *
  * @returns the open file.

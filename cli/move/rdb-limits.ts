@@ -1,4 +1,4 @@
-/** Says why a key of Redis cannot be stored here. */
+/** Explains why a Redis key cannot be stored here. */
 import {
   type CollectionType,
   isReserved,
@@ -13,7 +13,7 @@ import { areaOf, DATABASES, inDatabase } from '../../redis/databases.ts'
 import type { RdbKey } from '../../redis/rdb/items.ts'
 import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
-/** Bytes that the key of each part has beside the key of its collection, up to and with its letter. */
+/** How much longer a part's key is than its collection's key, up to and including the part's letter. */
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
 /** Bytes between the letter of a part and the name of its member: a position, a score, or a number in a list. */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
@@ -23,13 +23,16 @@ const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   list: 7,
 }
 
-/** The value of a member is written together with the root of its collection. */
+/**
+ * Largest value of a member. It is smaller than other values, because it is written together with its
+ * collection's root.
+ */
 const MEMBER_BYTES_MAX = VALUE_BYTES_MAX - rootToBytes({ type: 'hash', born: NO_SEQ, counts: [0, 0] }).length
 
 /** Returns the name of a key in this store, which begins with the prefix of its database. */
 export const keyInStore = ({ database, key }: RdbKey): Key => asKey(areaOf(database) + key.toString('latin1'))
 
-/** Checks all of a key but its members. @returns null: it can be stored. */
+/** Checks a key, except its members. Returns the reason why it cannot be stored, or null. */
 export function refusalOfKey(item: RdbKey): string | null {
   const { database, value } = item
   if (database >= DATABASES) return `this store has only the databases 0 to ${DATABASES - 1}`
@@ -47,7 +50,7 @@ export function refusalOfKey(item: RdbKey): string | null {
   return isRoot(value.value) ? 'its value begins with eight bytes that are reserved' : null
 }
 
-/** Checks a member of a collection. @returns null: it can be stored. */
+/** Checks a member of a collection. Returns the reason why it cannot be stored, or null. */
 export function refusalOfMember(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
   if (expiresAt !== undefined) return FIELDS_EXPIRE

@@ -12,7 +12,7 @@ import { keyInStore, refusalOfKey, refusalOfMember } from './rdb-limits.ts'
 
 /** The keys of a file that are wanted. */
 export interface Selection {
-  /** The only database that is wanted; null: all of them. */
+  /** The only database to import, or null for all of them. */
   readonly database: number | null
   /** Number of the first key that is wanted. The keys of all databases are counted from 1. */
   readonly fromKey: number
@@ -21,7 +21,7 @@ export interface Selection {
 /** The outcome for a key. A key is `unwanted` if it is not in the selection. */
 export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
 
-/** A piece of the file. A large collection has several steps with one number. */
+/** One step of the import. A large collection takes several steps, which have the same key number. */
 interface Step {
   /** Number of the key. */
   readonly number: number
@@ -33,9 +33,12 @@ interface Step {
 export class RdbRecords {
   readonly #fd: number
   readonly #selection: Selection
-  /** Both passes must find the same keys expired. */
+  /** One fixed time, so that both passes agree on which keys have expired. */
   readonly #nowMs = Date.now()
-  /** The reasons against collections, by the numbers of their keys. Only their members show these. */
+  /**
+   * Why each refused collection cannot be stored, by key number. The first pass finds this out from their
+   * members.
+   */
   readonly #refusedCollections = new Map<number, string>()
   /** The number of keys with each fate, by database. */
   readonly counts = new Map<number, Record<Fate, number>>()
@@ -86,7 +89,7 @@ export class RdbRecords {
     const key = keyInStore(item)
     let refusal: string | null = null
     let count = 0
-    // To leave this loop early would close the reader of the members in the middle of them.
+    // Do not leave this loop early: that would close the reader in the middle of the members.
     for (const member of liveMembers(value.members, this.#nowMs)) {
       refusal ??= refusalOfMember(key, value.type, member)
       count++

@@ -13,7 +13,7 @@ const FAMILIES: readonly Family<NatsGatewayStatus>[] = [
 
 export const gatewayMetrics = (look: () => NatsGatewayStatus) => new MetricPage(FAMILIES, look)
 
-/** @throws the port is taken. */
+/** @throws if the port is in use. */
 export function openGatewayHttp(
   gateway: Pick<NatsGateway, 'status' | 'subjects'>,
   listen: Address,
@@ -21,7 +21,7 @@ export function openGatewayHttp(
   return openHttpListener({
     ...listen,
     status: () => ({ subjects: gateway.subjects, ...gateway.status() }),
-    unhealthy: () => null, // a bug ends the process
+    unhealthy: () => null, // always healthy: a bug would end the process
     unready: () => (gateway.status().connected ? null : 'no broker is connected'),
     metrics: async () => gatewayMetrics(() => gateway.status()),
   })

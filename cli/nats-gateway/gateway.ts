@@ -19,7 +19,7 @@ interface NatsGatewayOptions {
   readonly url: string
   readonly cluster: string
   readonly version: string
-  /** Whether to publish every change. One gateway of a cluster should. */
+  /** Whether to publish every change. Enable this on only one gateway of a cluster. */
   readonly feed: boolean
   readonly logger: {
     info(facts: object, text: string): void
@@ -43,10 +43,11 @@ export interface NatsGateway {
   close(): Promise<void>
 }
 
-/** Requests in progress. Further ones are answered OVERLOADED. */
+/** Maximum number of requests in progress. Further requests are answered with OVERLOADED. */
 const AT_WORK_MAX = 1024
 /**
- * Requests for changes that may wait at a time. They must leave room for requests that are answered at once.
+ * Maximum number of `changes` requests that wait at a time. They must leave room for requests that are
+ * answered at once.
  */
 const WAITING_MAX = AT_WORK_MAX / 2
 /** HTTP status codes, which tools show beside the message. */
@@ -185,8 +186,8 @@ function respondError(message: ServiceMsg, { code, message: text, outcome }: Sto
 const payloadMax = (connection: NatsConnection) => connection.info?.max_payload ?? 1024 * 1024
 
 /**
- * Encodes a reply. Changes leave out values that are too long. @throws {StoreError} `TOO_LARGE` for the
- * broker.
+ * Encodes a reply. In a list of changes, values that are too long are left out.
+ * @throws {StoreError} `TOO_LARGE` if the reply exceeds the broker's limit.
  */
 function encode(reply: Reply, connection: NatsConnection): Uint8Array {
   const most = payloadMax(connection)
@@ -241,7 +242,9 @@ class FeedPublisher {
 
   async #run(): Promise<void> {
     const { client, logger } = this.#options
-    /** The changes before these positions have reached the broker. Null: the feed begins at the present. */
+    /**
+     * The changes before these positions have reached the broker. Null starts the feed with the next change.
+     */
     let sent: Readonly<Record<string, number>> | null = null
     let hasGap = false
     while (!this.#closed) {
@@ -257,7 +260,7 @@ class FeedPublisher {
           const page = await watch.nextPage()
           if (page.length === 0) return
           this.#publish(page)
-          await this.#connection.flush() // a broker that reads slowly is waited for
+          await this.#connection.flush() // backpressure: wait for a slow broker
           sent = watch.positions
         }
       } catch (error) {
@@ -287,8 +290,8 @@ class FeedPublisher {
     const positions = new Map<string, number>()
     for (const change of changes) {
       const { chain, epoch, seq } = change
-      // JetStream drops a message whose id it knows. Other clusters may share the stream, and a seq may
-      // return after a reset of the chain, so both are part of the id.
+      // JetStream drops a message whose id it has seen. The id includes the cluster, because other clusters
+      // may share the stream, and the epoch, because a seq may be reused after a reset of the chain.
       const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
       const position = positions.get(entry) ?? 0
       positions.set(entry, position + 1)

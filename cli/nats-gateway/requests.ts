@@ -13,7 +13,7 @@ const WAIT_MS_MAX = 30_000
 
 export interface Endpoint {
   readonly describe: string
-  /** The fields that a request may have. It may have only one field of each inner list. */
+  /** The fields that a request may have. The fields in an inner list exclude each other. */
   readonly fields: readonly (string | readonly string[])[]
   answer(client: Client, request: Json): Promise<Reply>
 }
@@ -110,7 +110,8 @@ async function changes(client: Client, request: Json): Promise<Reply> {
   const waited = new Promise((resolve) => {
     enough = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
   })
-  // A gateway that is cut off must not say that nothing has changed. A scan asks every chain, or fails.
+  // A gateway that cannot reach the chains must not answer "no changes". So run a scan first, which fails
+  // unless every chain answers.
   const reached = waited.then(() => client.scan({ prefix, pageSize: 1 }).next())
   try {
     const next = watch.ready().then(() => watch.nextPage())
@@ -199,7 +200,7 @@ export function parseRequest({ fields }: Endpoint, data: Uint8Array): Json {
   return request
 }
 
-/** Reads a JSON object; an empty message counts as an empty one. */
+/** Parses a JSON object. An empty message counts as an empty object. */
 function parseObject(data: Uint8Array): Json {
   if (data.length === 0) return {}
   if (!isUtf8(data)) throw bad('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
@@ -207,7 +208,7 @@ function parseObject(data: Uint8Array): Json {
     const request: unknown = JSON.parse(view(data).toString('utf8'))
     if (typeof request === 'object' && request !== null && !Array.isArray(request)) return request as Json
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw bad('the request is a JSON object, for example {"key":"greeting"}')
 }

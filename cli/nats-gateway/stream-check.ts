@@ -1,4 +1,4 @@
-/** Finds streams of JetStream that disturb the gateway. */
+/** Finds JetStream streams that interfere with the gateway. */
 import { type NatsConnection, NatsError } from 'nats'
 
 const AGAIN_MS = 60_000
@@ -38,7 +38,8 @@ export class StreamCheck {
       for (const stream of answering)
         this.#tell(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {
-      // Nobody answers without JetStream, or while the broker is away. Without permission, do not ask again.
+      // The request also fails without JetStream, or while the broker is down. Stop checking only if
+      // permission is denied.
       if (error instanceof NatsError && error.isPermissionError()) this.close()
     }
   }

@@ -5,7 +5,7 @@ import type { ImportRecord, MembersRecord } from './record.ts'
 type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
 type RecordMember = MembersRecord['members'][number]
 
-/** Redis's command that adds members to each type, and its arguments for one of them. */
+/** For each type: the Redis command that adds members, and its arguments for one member. */
 const ADDITIONS: Readonly<
   Record<CollectionType, readonly [string, (member: RecordMember) => readonly Buffer[]]>
 > = {
@@ -16,10 +16,10 @@ const ADDITIONS: Readonly<
 }
 
 /**
- * Makes the commands that store a record, whatever its key held before.
+ * Builds the commands that store a record, whatever its key held before.
  *
- * Every record of a large collection sets the time of expiry again. The key may expire between two of them,
- * and the second one must not leave a part of the collection behind.
+ * Every record of a large collection sets the time of expiry again. The key may expire between two records,
+ * and the second record must not leave a partial collection that never expires.
  */
 export function commandsOf(record: ImportRecord): readonly RecordCommand[] {
   const commands: RecordCommand[] = []

@@ -1,4 +1,4 @@
-/** Puts many records at a time, and always knows up to which line all are stored. */
+/** Stores many records concurrently, and tracks the line up to which all records are stored. */
 import { Client } from '../../client/client.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
@@ -10,7 +10,9 @@ import type { ImportRecord, MembersRecord } from './record.ts'
 interface ImportLimits {
   /** Number of records that may wait for an answer. */
   readonly outstandingMax: number
-  /** Size of their keys and values, below the client's limit. Default: 16 MiB. */
+  /**
+   * Maximum total size of the outstanding keys and values. It is below the client's limit. Default: 16 MiB.
+   */
   readonly outstandingBytesMax?: number
   /** The word for one record in messages. Default: line. */
   readonly unit?: string
@@ -32,14 +34,17 @@ export const storeOver = (client: Client): Store => ({
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 
-/** Most small values of one chain that share a transaction, which is cheaper than a put for each. */
+/**
+ * Maximum number of small values of one chain that share a transaction. That is cheaper than one put per
+ * value.
+ */
 const GROUP_MAX = 256
-/** A record is small up to this size. Its key cannot be too long then. */
+/** A record up to this size counts as small. The key of such a record cannot be too long. */
 const GROUPED_BYTES_MAX = KEY_BYTES_MAX
 
 interface Taken {
   readonly line: number
-  /** The line with the first record of its collection; otherwise its own. */
+  /** The line of the first record of this collection. For any other record, its own line. */
   readonly firstLine: number
   readonly record: ImportRecord
   /** The key as a string. */
@@ -52,13 +57,13 @@ export class Importer {
   readonly #limits: ImportLimits
   /** The lines of the records that wait for an answer, by key, the oldest first. */
   readonly #keys = new ShortLivedMap<string, number>()
-  /** Records that have not been sent yet, by chain. A record that is sent alone has no chain here. */
+  /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #growing = new Map<string | null, Taken[]>()
-  /** The latest record that replaces its key. Records with more members may follow it. */
+  /** The latest record that replaces its key's value. Later records may add members to it. */
   #begun = { name: '', line: 0 }
   #bytes = 0
   #next = 1
-  /** Those who wait until there is room for their record. */
+  /** Callers of `put` that wait until there is room for their record. */
   #waiting: (() => void)[] = []
   #failedLine: number | null = null
   #error: Error | null = null
@@ -75,7 +80,7 @@ export class Importer {
     return this.#error
   }
 
-  /** Every line before this one is stored or was left out, and an import may go on with this one. */
+  /** The line at which an import can resume. Every earlier line is stored or was skipped. */
   get storedBelow(): number {
     const [first = this.#next] = this.#keys.values()
     return Math.min(first, this.#failedLine ?? first)
@@ -92,7 +97,7 @@ export class Importer {
   async put(line: number, record: ImportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')
-    // The last line of a key must win, also if the put of an earlier one is repeated.
+    // Wait for earlier puts of this key, so that its last line wins even if an earlier put is retried.
     while (this.#keys.has(name) || this.#isFull(bytes)) await this.#nextAnswer()
     if (this.#error !== null) return
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
@@ -142,7 +147,10 @@ export class Importer {
     for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
-  /** @returns `refused` if nothing has happened: slots may have moved, or one of the records is to blame. */
+  /**
+   * Stores a group in one transaction. Returns `refused` if nothing was written, for example because slots
+   * have moved or one record is invalid.
+   */
   async #storeTogether(group: readonly Taken[]): Promise<'over' | 'refused'> {
     const write = group.flatMap(({ record }) => {
       if (!('value' in record)) return []
@@ -174,7 +182,8 @@ export class Importer {
 
   #fail({ line, firstLine, record }: Taken, cause: unknown): void {
     const { unit = 'line' } = this.#limits
-    // The failed write may have happened. To repeat it alone would add its items to a list twice.
+    // Resume at the collection's first line. The failed write may have been applied, and repeating only that
+    // write would add its items to a list twice.
     this.#failedLine = Math.min(firstLine, this.#failedLine ?? firstLine)
     this.#error ??= new Error(`${unit} ${line}, key ${quoted(record.key)}: ${(cause as Error).message}`, {
       cause,

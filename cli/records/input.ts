@@ -4,9 +4,12 @@ import type { Readable } from 'node:stream'
 
 export interface Input {
   readonly name: string
-  /** The open file and its size; null: the input can only be read once. */
+  /** The open file and its size, or null if the input is a stream that can be read only once. */
   readonly file: { readonly fd: number; readonly bytes: number } | null
-  /** The first bytes, which tell the format. There are fewer than asked for only if the input is shorter. */
+  /**
+   * The first bytes, from which the format is detected. There are fewer than requested only if the input is
+   * shorter.
+   */
   readonly first: Buffer
   /** All bytes, from the first one on. */
   readonly chunks: AsyncIterable<Buffer>

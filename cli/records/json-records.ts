@@ -9,7 +9,7 @@ export function jsonBytes(name: string, bytes: Uint8Array): Record<string, strin
   return isUtf8(view) ? { [name]: view.toString('utf8') } : { [`${name}Base64`]: view.toString('base64') }
 }
 
-/** Decodes base64 strictly. Node skips wrong characters, and a damaged value would be stored. */
+/** Decodes base64 strictly. Node's decoder skips invalid characters, so a corrupt value would be stored. */
 export function fromBase64(text: string): Buffer | null {
   // A pattern that repeats a group would overflow the stack for a large value.
   return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? Buffer.from(text, 'base64') : null

@@ -9,16 +9,19 @@ export class MemberBatch {
   readonly #of: Pick<MembersRecord, 'key' | 'type' | 'expiresAt'>
   #members: [Buffer, Buffer][] = []
   #bytes = 0
-  /** Whether there was a record before. */
+  /** Whether an earlier record of this collection was already returned. */
   #more = false
 
   constructor(of: Pick<MembersRecord, 'key' | 'type' | 'expiresAt'>) {
     this.#of = of
   }
 
-  /** Adds a member. @returns a record with the earlier ones if there is no room left; otherwise null. */
+  /**
+   * Adds a member. If the batch was full, returns a record with the earlier members. Otherwise returns null.
+   */
   add(name: Buffer, value: Buffer): MembersRecord | null {
-    // The store repeats the key for each member, and the keys of one write have a bound together.
+    // Count the key for each member: the store repeats it for each one, and limits the total size of a
+    // write's keys.
     const bytes = this.#of.key.length + name.length + value.length
     const isFull = this.#members.length >= MEMBERS_MAX || this.#bytes + bytes > BYTES_MAX
     const full = isFull ? this.end() : null
@@ -27,7 +30,7 @@ export class MemberBatch {
     return full
   }
 
-  /** Returns a record with what is left; null: nothing. */
+  /** Returns a record with the remaining members, or null if there are none. */
   end(): MembersRecord | null {
     if (this.#members.length === 0) return null
     const record = { ...this.#of, members: this.#members, more: this.#more }

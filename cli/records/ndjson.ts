@@ -1,9 +1,9 @@
-/** Divides a stream into lines, with memory for one line only. */
+/** Splits a stream into lines. It buffers only one line at a time. */
 
 export interface NumberedLine {
-  /** Counts from 1. */
+  /** The line number, counted from 1. */
   readonly number: number
-  /** The line without its end; null if it is longer than any record. */
+  /** The line without its line ending, or null if it is longer than any valid record. */
   readonly bytes: Buffer | null
 }
 

@@ -12,7 +12,7 @@ import { fromBase64, jsonBytes } from './json-records.ts'
 
 interface KeyRecord {
   readonly key: Buffer
-  /** A number is in milliseconds since 1970. */
+  /** When the key expires. A number means milliseconds since 1970. */
   readonly expiresAt: Date | number | null
 }
 
@@ -23,7 +23,7 @@ interface ValueRecord extends KeyRecord {
 /** Members of a collection, which may be too large for one record. */
 export interface MembersRecord extends KeyRecord {
   readonly type: CollectionType
-  /** The name of each member and what the store keeps under it. */
+  /** The name and the stored value of each member. */
   readonly members: readonly (readonly [Buffer, Buffer])[]
   /** Whether the members are added to those that are there. Otherwise they replace whatever the key held. */
   readonly more: boolean
@@ -32,15 +32,18 @@ export interface MembersRecord extends KeyRecord {
 export type ImportRecord = ValueRecord | MembersRecord
 
 /**
- * Length of the largest value, with its key and the name of its field, each byte written as `\u00xx`, and
- * some room for the rest.
+ * Longest record: the largest value, key and field name, with each byte escaped as `\u00xx`, plus room for
+ * the JSON syntax.
  */
 export const RECORD_BYTES_MAX = 6 * (2 * KEY_BYTES_MAX + VALUE_BYTES_MAX) + 1024
 
 type Pair = readonly [Buffer, Buffer]
 type Encoding = 'utf8' | 'base64'
 
-/** How the members of each type stand in a record. With `Base64` behind the name, all of them are base64. */
+/**
+ * The JSON field that holds the members of each type. If the field's name ends in `Base64`, all members are
+ * in base64.
+ */
 const MEMBERS = {
   hash: { name: 'fields', example: '{"name": "value"}' },
   zset: { name: 'scores', example: '{"member": "1.5"}' },
@@ -48,7 +51,7 @@ const MEMBERS = {
   list: { name: 'values', example: '["value"]' },
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
-/** Reads a record. A string says what is wrong with it. */
+/** Parses a record. Returns an error message if it is invalid. */
 export function parseRecord(bytes: Buffer): ImportRecord | string {
   if (!isUtf8(bytes)) return 'not UTF-8; give such keys and values as keyBase64 and valueBase64'
   const data = parseObject(bytes.toString('utf8'))
@@ -81,7 +84,7 @@ function collectionOf(data: Record<string, unknown>, of: KeyRecord): MembersReco
   return unused === undefined ? { ...of, type, members, more } : `has both "${used}" and "${unused}"`
 }
 
-/** Reads the members of a collection. @returns null: they have another form. */
+/** Parses the members of a collection. Returns null if they do not have the form of this type. */
 function membersOf(type: CollectionType, given: unknown, encoding: Encoding): Pair[] | null {
   if (typeof given !== 'object' || given === null) return null
   const hasNames = type === 'hash' || type === 'zset'

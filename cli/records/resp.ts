@@ -4,9 +4,12 @@ import { inDatabase } from '../../redis/databases.ts'
 import { commandsOf } from './commands.ts'
 import type { ImportRecord } from './record.ts'
 
-/** Makes the commands for one record after the other. It remembers which database is selected. */
+/** Converts records to Redis commands, one record at a time. It remembers which database is selected. */
 export class RespCommands {
-  /** The first record always selects its database, because the reader may begin in another one than 0. */
+  /**
+   * The selected database. The first record always selects one, because the reader may not start in database
+   * 0.
+   */
   #selected: string | null = null
 
   of(record: ImportRecord): string {

@@ -2,7 +2,7 @@ import { type Client, type ScanItem, StoreError } from '../../client/index.ts'
 import { MemberBatch } from './member-batch.ts'
 import type { ImportRecord } from './record.ts'
 
-/** Makes one record of a plain value, and as many of a collection as it needs. */
+/** Yields one record for a plain value, or as many records as a collection needs. */
 export async function* recordsOf(client: Client, item: ScanItem): AsyncGenerator<ImportRecord, void, void> {
   const { type, expiresAt, value } = item
   const key = Buffer.from(item.keyBytes)
@@ -14,7 +14,7 @@ export async function* recordsOf(client: Client, item: ScanItem): AsyncGenerator
       if (record !== null) yield record
     }
   } catch (error) {
-    // Another type has replaced it meanwhile.
+    // Ignore WRONG_TYPE: the key was overwritten with another type meanwhile.
     if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
   }
   const rest = batch.end()

@@ -17,7 +17,7 @@ import { tlsOf } from '../tls-options.ts'
 export interface Asked {
   /** `host:port`, or the server's id over nats. */
   readonly address: string
-  /** Null: it has not answered. */
+  /** The server's status, or null if it has not answered. */
   readonly status: DataServerStatus | null
   /** The reason why it has not answered, if that is known. */
   readonly error: string
@@ -27,7 +27,10 @@ type Pending = { -readonly [Field in keyof Asked]: Asked[Field] } & { map: Clust
 
 const AGAIN_MS = 250
 
-/** Asks these servers, and others that they know. @returns when all have answered, or the time is over. */
+/**
+ * Asks these servers, and the other servers that they know. Resolves when all have answered, or at the
+ * timeout.
+ */
 export async function askServers(
   args: StoreArguments,
   addresses: readonly string[],

@@ -1,10 +1,11 @@
 import fs from 'node:fs'
 
 /**
- * Lets root work as the account that owns a directory. The process that uses the directory could not read
- * what root writes there, because everything has mode 0600.
+ * Lets root work as the account that owns a directory. Otherwise the directory's process could not read the
+ * files that root writes, because they have mode 0600. It does nothing if we are not root, or if root owns
+ * the directory.
  *
- * @returns gives root its rights back. Without root, or where the directory is root's, nothing changes.
+ * @returns a function that switches back to root.
  */
 export function actAsOwnerOf(directory: string): () => void {
   const { uid = 0, gid = 0 } = fs.statSync(directory, { throwIfNoEntry: false }) ?? {}

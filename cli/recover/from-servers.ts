@@ -12,7 +12,7 @@ import type { StoreArguments } from '../store.ts'
 import { type Asked, askServers } from './ask-servers.ts'
 
 export interface RecoverArguments extends StoreArguments {
-  /** Go on even if a server that did not answer may know more. */
+  /** Whether to continue even if a server that did not answer may know a newer configuration. */
   readonly force: boolean
 }
 
@@ -30,9 +30,9 @@ const AGAIN_MS = 500
 const SLOW_ANSWER_MS = 2000
 
 /**
- * Waits until no server has a lease. A server with a lease has coordinators, and a second ensemble must not
- * begin beside them.
- * @throws a lease was renewed.
+ * Waits until no server has a lease. A lease that is renewed shows that the old coordinators are alive, and a
+ * second ensemble must not start beside them.
+ * @throws if a lease was renewed.
  */
 export async function hearUnled(args: StoreArguments, addresses: readonly string[]): Promise<Heard> {
   const ends = new Map<string, number>()
@@ -43,7 +43,7 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
     for (const { server, leaseMs } of leased) {
       const endsMs = performance.now() + leaseMs
       const before = ends.get(server) ?? endsMs
-      // Allow for the time that an answer may have been on its way.
+      // Allow for the time that an answer may have been in flight.
       if (endsMs > before + SLOW_ANSWER_MS)
         throw new Error(
           `${server} has a lease that is renewed: coordinators of this cluster are alive. If they are to be given up, stop them first`,
@@ -54,7 +54,7 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
   }
 }
 
-/** @throws acknowledged writes might be lost, and `force` is not set. The message says what to do. */
+/** @throws if acknowledged writes might be lost and `force` is not set. The message says what to do. */
 export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: boolean): Kept {
   const options = withKnownChains(optionsOf(statuses, kept, asked), statuses.map(serverReportOf))
   const found = recoverChains(

@@ -16,9 +16,9 @@ import { splitList } from '../options.ts'
 import { hearUnled, newestOf, type RecoverArguments } from './from-servers.ts'
 
 /**
- * Adds newer configurations to the tree before any coordinator serves it. The lost coordinators may have
- * confirmed some that this one does not know, and its manager would use their epochs again. A tree without a
- * store stays as it is.
+ * Adds the servers' newer configurations to the tree before any coordinator serves it. The lost coordinators
+ * may have committed configurations that this one lacks, and its manager would reuse their epochs. A tree
+ * without a cluster is not changed.
  */
 export async function reviseTree(tree: StoppedTree, args: RecoverArguments): Promise<void> {
   const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')

@@ -3,7 +3,10 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { packageVersion } from '../../runtime/package-version.ts'
 
-/** The commit of the running code, marked if files have changed since; without git, the version. */
+/**
+ * Returns the git commit of the running code, marked if files have changed since. Without git, returns the
+ * package version.
+ */
 export function codeVersion(): string {
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', dirname(fileURLToPath(import.meta.url)), ...words], {

@@ -45,8 +45,8 @@ export async function simulateOne(seed: number, choice: SimChoice): Promise<void
 }
 
 /**
- * The command that repeats the run that was described. Where faults were left out and not written to a file,
- * it leaves them out again, and writes the file.
+ * Returns the command that repeats this run. If the faults were shrunk but not written to a file, the command
+ * shrinks them again and writes the file.
  */
 export function againCommand(
   seed: number,
@@ -90,7 +90,7 @@ export function faultLines({
   ]
 }
 
-/** Leaves out faults as long as the run still fails in the same way. */
+/** Shrinks a failing run: removes faults as long as the run still fails in the same way. */
 async function fewestFaults(result: SimulationResult, choice: SimChoice): Promise<SimulationResult> {
   const kind = result.failure?.kind
   let fewest = result

@@ -3,7 +3,7 @@ import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import type { SimulationFailure } from '../../sim/result.ts'
 import type { SimulationOptions } from '../../sim/simulate.ts'
 
-/** The command line that repeats a seed, with the faults of a file where one is named. */
+/** Returns the command line that repeats a seed. If a plan file is given, the command uses its faults. */
 export function repeatCommand(
   seed: number,
   options: Omit<SimulationOptions, 'seed' | 'trace'>,
@@ -21,7 +21,10 @@ export function repeatCommand(
   return words.join(' ')
 }
 
-/** How to start the running program again. A build at another place, such as a mutant, has only its path. */
+/**
+ * Returns the command that starts this program again. A build in another directory, such as a mutant, must be
+ * started by its path.
+ */
 export function thisProgram(script = 'catenary'): string {
   if (basename(script) !== 'main.js') return 'npx catenary'
   const path = relative('', script)

@@ -1,4 +1,4 @@
-/** `catenary torture` for people: progress, a table, a verdict and an exit status. */
+/** The terminal interface of `catenary torture`: progress, a table, a verdict and an exit status. */
 
 import { clearLine, cursorTo } from 'node:readline'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'

@@ -68,8 +68,8 @@ async function savedTree(client: CoordinatorClient): Promise<SavedTree> {
 }
 
 /**
- * @returns null if no coordinator of this cluster answers. The backup has no users then, and a message says
- * so.
+ * Reads the znodes for the backup. Returns null if no coordinator of this cluster answers. The backup then
+ * has no users, and a message says so.
  */
 async function treeOf(args: Arguments, clusterId: string): Promise<SavedTree | null> {
   const seen = await lookAtMembers(parseServers(args.coordinator).addresses, tlsOf(args))

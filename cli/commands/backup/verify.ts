@@ -27,7 +27,10 @@ export const verifyBackupCommand = command({
   },
 })
 
-/** Reads a whole backup and shows the progress. @throws it is damaged. */
+/**
+ * Reads a whole backup and shows the progress.
+ * @throws if the backup is corrupt.
+ */
 export async function checkedBackup(file: string): Promise<BackupSummary> {
   const progress = new Progress('checking', statSync(file).size)
   return readBackup(file, {

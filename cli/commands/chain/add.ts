@@ -59,7 +59,7 @@ export const addCommand = command({
   },
 })
 
-/** Says what the server still waits for; null: nothing. */
+/** Describes what the server still waits for, or returns null if it waits for nothing. */
 export function notYetMember(tree: ClusterTree, server: string): string | null {
   if (!tree.servers.has(server)) return `${server} is not registered: is it running?`
   const chains = chainsWith(tree, server)

@@ -60,11 +60,11 @@ export const drainCommand = command({
   },
 })
 
-/** @returns whether there was a marker. */
+/** Deletes a server's drain marker. Returns whether there was one. */
 export const removeMarker = async (client: CoordinatorClient, server: string): Promise<boolean> =>
   (await unlessAbsent(client.delete(drainPath(server)))) !== null
 
-/** Says which chains the server is still in; null: none. */
+/** Describes which chains the server is still in, or returns null if it is in none. */
 export function stillIn(tree: ClusterTree, server: string): string | null {
   const chains = chainsWith(tree, server)
   if (chains.length === 0) return null

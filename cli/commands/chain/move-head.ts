@@ -51,7 +51,7 @@ export const moveHeadCommand = command({
   },
 })
 
-/** Says how far the order is; null: it has ended. */
+/** Describes the progress of the order, or returns null if it has ended. */
 function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {
   if (!tree.orders.heads.has(asChainId(chain))) return null
   const { config } = chainNamed(tree, chain)

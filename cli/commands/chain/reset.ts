@@ -77,7 +77,7 @@ async function untilTaken(client: CoordinatorClient, chain: string): Promise<voi
   })
 }
 
-/** All servers with what they hold of the chain, the most complete first. */
+/** Lists all servers with the data that they have of the chain, the most complete first. */
 export function candidatesText(tree: ClusterTree, { chain, config }: ChainZnode): string {
   const rows = [...tree.servers.values()].map((server) => {
     const held = server.holds[asChainId(chain)]

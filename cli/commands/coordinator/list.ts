@@ -42,8 +42,8 @@ const ONE_ANSWERS = '3s'
 const rowsOf = (config: EnsembleConfig) => JSON.stringify(configJson(config).members)
 
 /**
- * Coordinators that were started with empty directories may form an ensemble beside the one that serves the
- * cluster. Data servers would refuse it, but other clients could end up in either.
+ * Warns if the named coordinators form more than one ensemble. Coordinators that were started with empty
+ * directories may form a second one. Data servers would refuse it, but other clients could connect to either.
  */
 async function warnOfOthers(
   args: Arguments,

@@ -100,7 +100,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
   refuseOptions(['overwrite'], 'does nothing beside --force-new-cluster')
-  // Read secrets and keys with our own rights: the account of the coordinator may not be allowed to.
+  // Read secrets and keys with our own permissions, because the coordinator's account may not be allowed to.
   let restoreRights = actAsOwnerOf(dataPath)
   const founded = await foundNewEnsemble({
     id,

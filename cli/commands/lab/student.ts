@@ -10,9 +10,13 @@ export const filePositional = {
 
 export const turnOption = { timeout: textOr('10s', 'Time that a replica may take for one event') } as const
 
-/** Does work with a student's file. If the file cannot be used, it says why, and the exit status is 2. */
+/**
+ * Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status to
+ * 2.
+ */
 export async function withStudentFile({ json = false }, work: () => Promise<void>): Promise<void> {
-  // The student's processes are ended when this one exits, but not when a signal kills it.
+  // Turn signals into a normal exit. The student's processes are stopped at exit, but not if a signal kills
+  // us.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, exitAfter)
   try {
     await work()

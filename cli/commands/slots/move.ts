@@ -48,7 +48,7 @@ export const moveCommand = command({
   },
 })
 
-/** Says what the chain still lacks; null: nothing. */
+/** Describes the slots that the chain still lacks, or returns null if it has them all. */
 function missing({ chains, notes }: ClusterTree, to: string, slots: readonly SlotRange[]): string | null {
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
   const left = rangesWithout(slots, own)
@@ -57,7 +57,7 @@ function missing({ chains, notes }: ClusterTree, to: string, slots: readonly Slo
   return `${to} lacks slots ${rangesText(left)}${why.join('')}`
 }
 
-/** @throws {UsageError} the text names no slots. */
+/** @throws {UsageError} if the text is not a list of slots. */
 function rangesIn(text: string): SlotRange[] {
   return text.split(',').map((part) => {
     const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)

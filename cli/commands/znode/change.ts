@@ -46,7 +46,8 @@ export const createZnodeCommand = command({
     const { sequential, ephemeral, container } = args
     const more = {
       ...(args.ttl !== undefined && { ttlMs: toDuration(args.ttl, '--ttl') }),
-      // The cluster's secret only protects the cluster's own znodes.
+      // By default, only the cluster's own znodes get the ACL of its secret. Other znodes are open to
+      // everybody.
       ...(args.acl !== undefined ? { acl: toAcl(args.acl) } : isInTree(path) ? {} : { acl: EVERYBODY }),
     }
     return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
@@ -120,7 +121,7 @@ export const deleteZnodeCommand = command({
     return withEnsemble(args, async (client) => {
       const below: string[] = []
       if (args.recursive) for await (const found of descendants(client, path)) below.push(found)
-      // Somebody else may be faster.
+      // Another client may delete a znode first.
       for (const found of below.reverse()) await unlessAbsent(client.delete(found))
       const count = below.length
       await client.delete(path, version)

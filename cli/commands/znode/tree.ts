@@ -45,7 +45,7 @@ export const treeZnodeCommand = command({
 interface Branch {
   readonly path: string
   readonly znode: Znode
-  /** Whether each znode on the way down to this one is the last child of its parent. */
+  /** For each znode on the path down to this one: whether it is the last child of its parent. */
   readonly last: readonly boolean[]
 }
 
