@@ -46,7 +46,7 @@ export async function lookAtAll(
 async function coordinatorAddresses(args: EnsembleArguments, tls: TlsSource | null): Promise<Address[]> {
   const named = [...parseServers(args.coordinator).addresses]
   if (!(await lookAtMembers(named, tls)).some(({ serves }) => serves)) return named
-  const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may list no members
+  const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may list none
   return config === null ? named : clientAddressesOf(config)
 }
 

@@ -211,7 +211,7 @@ class SessionClient implements CoordinatorClient {
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
-    const callback: WatchCallback = (event) => deliver(event) // a wrapper, so that adding it twice calls it twice
+    const callback: WatchCallback = (event) => deliver(event) // if added twice, it is called twice
     const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
     const atServer = isCovered() ? 'persistentRecursive' : kind
     const answered = watches.begin(kind, full)

@@ -68,7 +68,7 @@ const REFRESH_AGAIN_MS = 200
 function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
   const { server, chain } = time
   if (time.refresh !== null && nowMs - time.refresh.sentAtMs < REFRESH_AGAIN_MS) return
-  if (state.delegations.get(nameOf(server, chain)) !== time) return // this delegation can no longer be extended
+  if (state.delegations.get(nameOf(server, chain)) !== time) return // it can no longer be extended
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const

@@ -184,7 +184,7 @@ export class Forwarder {
 
   onRejected(id: ProposalId): void {
     const candidate = this.#proposing[id]
-    if (candidate === undefined || candidate.connection === 0) return // internal commands are proposed again later
+    if (candidate === undefined || candidate.connection === 0) return // internal: proposed again later
     if (candidate.from === null) this.onLost(candidate.connection)
     else this.#services.sendRejected(candidate.from, candidate.connection)
   }

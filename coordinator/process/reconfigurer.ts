@@ -109,7 +109,7 @@ export class Reconfigurer {
     const voters = raft.voters.filter((id) => id !== out.id)
     const there = voters.filter((id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round)
     if (there.length * 2 <= voters.length)
-      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // no live majority would remain
+      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // too few would be alive
     this.#retires = null
     const wanted = goal.find(({ id }) => id === out.id)
     const others = now.filter(({ id }) => id !== out.id)

@@ -41,7 +41,7 @@ export function isUpToDate(
 
 /** Whether we are the leader, or received a message from the leader within the minimum election timeout. */
 export function hasLiveLeader(raft: Raft): boolean {
-  if (raft.role.type === 'leader') return true // check-quorum makes a leader step down when it loses its majority
+  if (raft.role.type === 'leader') return true // a leader without a majority steps down (check-quorum)
   return raft.leader !== null && raft.electionElapsed < raft.limits.electionTicksMin
 }
 
@@ -110,7 +110,7 @@ export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteReq
 }
 
 export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, out: RaftOutbox): void {
-  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return // stale, or refused
+  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return // stale
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size >= quorumOf(raft)) startElection(raft, { transfer: false }, out)
