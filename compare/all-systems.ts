@@ -1,4 +1,4 @@
-/** Everything that can be compared, in the order in which a first round visits it. */
+/** All systems that can be compared, in the order in which the first round measures them. */
 import type { System } from './system.ts'
 import { catenarySystem, FLAVOUR_NAMES } from './systems/catenary.ts'
 import { coordinators } from './systems/coordinators.ts'

@@ -1,7 +1,6 @@
 /**
- * Bounds on the CPU time of processes, by Linux control groups: so that on one machine each replica has a
- * share of its own, as on machines of their own. Both versions of control groups; where neither can be
- * written, a reason.
+ * Limits the CPU time of processes with Linux control groups (cgroups, version 1 or 2). Each replica on one
+ * machine then has its own share of the CPU, as if it ran on its own machine.
  */
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
@@ -10,12 +9,12 @@ import { textOf } from './process-cpu.ts'
 
 /** This is the kernel's default. With a shorter period, a small share would be spent on filling caches. */
 const PERIOD_US = 100_000
-/** The kernel takes no less. */
+/** The smallest quota that the kernel accepts. */
 const QUOTA_US_MIN = 1000
 
 /**
- * @param options - where to look, for tests. Default: as the kernel shows it.
- * @throws where the CPU cannot be limited, saying why.
+ * @param options - replacements for the kernel's lists of mounts and groups, for tests.
+ * @throws if the CPU cannot be limited. The error gives the reason.
  */
 export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = {}): CpuQuota {
   const mounts = textOf(options.mounts ?? '/proc/self/mounts')
@@ -37,7 +36,7 @@ export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = 
   throw new Error(`CPU cannot be limited: ${why}`)
 }
 
-/** The folder of the group in which this process is. */
+/** Finds the folder of the control group that this process belongs to. */
 function mounted(mounts: string, ownGroups: string, version: 1 | 2): string | null {
   const isCpu = (controllers: string) => controllers.split(',').includes('cpu')
   const mount = mounts
@@ -54,17 +53,17 @@ function mounted(mounts: string, ownGroups: string, version: 1 | 2): string | nu
     .find(([number, controllers = '']) => (version === 1 ? isCpu(controllers) : number === '0'))
   const folder = join(root, own?.[2] ?? '')
   if (version === 2 && !isListed(join(root, 'cgroup.controllers'))) return null
-  // In a container the path may be the host's: the root is then its own.
+  // In a container the path may be the host's. The container's own group is then the root of the mount.
   return existsSync(folder) ? folder : root
 }
 
-/** Control groups with a share of one core each. */
+/** A set of control groups. Each limits its processes to a share of one core. */
 export class CpuQuota {
   readonly version: 1 | 2
   readonly #parent: string
   readonly #folder: string
 
-  /** @throws where it cannot be written. */
+  /** @throws if the control group cannot be written. */
   constructor(version: 1 | 2, parent: string) {
     this.version = version
     this.#parent = parent
@@ -84,9 +83,9 @@ export class CpuQuota {
   }
 
   /**
-   * Limits this process, and all that it starts from now on, to a share of one core.
+   * Limits a process, and the children that it starts from now on, to a share of one core.
    *
-   * @throws where the process is gone.
+   * @throws if the process has exited.
    */
   limit(name: string, pid: number, percentOfOneCore: number): void {
     const group = join(this.#folder, name)
@@ -105,9 +104,9 @@ export class CpuQuota {
     writeFileSync(join(group, 'cpu.cfs_quota_us'), String(quotaUs))
   }
 
-  /** Sets everybody free who is still there and removes what was made. Never throws. */
+  /** Moves all remaining processes back to the parent group and removes our groups. Never throws. */
   close(): void {
-    // The files of the kernel are no groups, and stay.
+    // The folder also lists the kernel's own files. They are not groups, so removing them fails harmlessly.
     for (const name of unless(() => readdirSync(this.#folder), [])) {
       const group = join(this.#folder, name)
       const processes = textOf(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
@@ -118,7 +117,9 @@ export class CpuQuota {
   }
 }
 
-/** Version 2 hands a controller down only where the parent says so. @throws where it may not be said. */
+/**
+ * In version 2, a parent group must enable the CPU controller for its children. @throws if that is denied.
+ */
 function enableCpu(folder: string): void {
   const file = join(folder, 'cgroup.subtree_control')
   if (!isListed(file)) writeFileSync(file, '+cpu')
@@ -126,7 +127,7 @@ function enableCpu(folder: string): void {
 
 const isListed = (file: string) => textOf(file).split(/\s+/).includes('cpu')
 
-/** Files of control groups come and go with their processes: an error says no more than that. */
+/** Returns `otherwise` if `act` throws. Files of control groups disappear when their processes exit. */
 function unless<Value>(act: () => Value, otherwise: Value): Value {
   try {
     return act()

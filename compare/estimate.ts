@@ -1,6 +1,6 @@
 /**
- * How long a plan takes, before anything was measured: the progress bar counts in these, and corrects itself
- * as it goes.
+ * Estimates how long a plan takes. The progress bar starts from these estimates and corrects them during the
+ * run.
  */
 import type { WorkloadSpec } from './load/task.ts'
 import type { Plan } from './plan.ts'
@@ -8,12 +8,12 @@ import type { PlannedPoint, Visit } from './visit.ts'
 import { WarmKinds } from './warm-up.ts'
 import { readShare } from './workloads.ts'
 
-/** A load process connects, and disconnects. */
+/** Time for a load process to connect and disconnect. */
 const AROUND_A_POINT_MS = 150
-/** Records in a second while a store is filled, and bytes. */
+/** Records per second, and bytes per second, while a store is filled. */
 const LOADED_PER_SECOND = 15_000
 const LOADED_BYTES_PER_SECOND = 30_000_000
-/** The usual time of a warm-up. The span after it is as long. */
+/** The usual duration of a warm-up. The measurement that follows takes at least as long. */
 const WARMING_MS = 4500
 
 export function planMs(plan: Plan): number {
@@ -41,7 +41,7 @@ export const pointMs = ({ warmUpMs, measureMs }: PlannedPoint): number =>
 
 const isRead = ({ workload }: PlannedPoint) => readShare(workload) > 0
 
-/** Tells whether the next workload needs other records than those that are stored. */
+/** True if the next workload needs different records from those that are already stored. */
 export const needsLoading = (before: WorkloadSpec, next: WorkloadSpec): boolean =>
   before.recordCount < next.recordCount || before.valueBytes !== next.valueBytes
 
@@ -52,7 +52,7 @@ function loadMs({ recordCount, valueBytes }: WorkloadSpec): number {
   )
 }
 
-/** `35 s`, `4 min`, `1 h 10 min`. */
+/** Formats a duration: `35 s`, `4 min`, `1 h 10 min`. */
 export function durationText(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000))
   if (seconds < 90) return `${seconds} s`

@@ -5,7 +5,7 @@ import type { SystemShape } from './system.ts'
 import type { Condition, PlannedPoint, Visit } from './visit.ts'
 import { DEEP, mix, RECORDS, WRITES_MEANWHILE, YCSB_LETTERS, ycsb } from './workloads.ts'
 
-/** What sets a point apart; the rest is as usual. */
+/** The fields in which a point differs from the defaults. */
 type Shape = Pick<PlannedPoint, 'workload'> &
   Partial<Pick<PlannedPoint, 'loop' | 'x' | 'variants' | 'beside' | 'quotaPercent'>> & {
     readonly outstanding?: number
@@ -21,7 +21,7 @@ const VALUE_SIZES = [16, 100, 1000, 10_000, 100_000, 1_000_000]
 /** About 32 MB in all, so that large values fill neither the disk nor the memory of a small machine. */
 const recordsOfSize = (bytes: number) => Math.max(20, Math.min(RECORDS, Math.floor(32_000_000 / bytes)))
 
-/** Everything that needs nothing but three replicas under their honest durability. */
+/** The experiments that run on three replicas with the system's normal durability setting. */
 const AT_HOME: Experiments = {
   headline: ({ valueBytes, outstanding }) => [
     ...[100, 0].flatMap((readPercent) =>
@@ -36,7 +36,7 @@ const AT_HOME: Experiments = {
     (quick ? [100, 95, 50, 0] : [100, 99, 95, 90, 50, 0]).map((readPercent) => {
       return { workload: mix(readPercent, { valueBytes }), variants: 'all' }
     }),
-  /** YCSB has its own size of a record, whatever the other experiments take. */
+  /** YCSB defines its own record size, so `valueBytes` does not apply here. */
   ycsb: () => YCSB_LETTERS.map((letter) => ({ workload: ycsb(letter, { recordCount: RECORDS }) })),
   'hot-key': ({ valueBytes }) =>
     [95, 50].map((readPercent) => {
@@ -76,8 +76,8 @@ export function pointsAtHome(experiments: Iterable<Experiment>, options: PlanOpt
 }
 
 /**
- * Durability is about writes; reads alone would only be measured again, and mixes where they meet those of
- * another system whose best this is.
+ * Plans the points for a weaker durability setting. Durability affects only writes, so read-only loads are
+ * left out. Mixed loads run only for `relaxed`, which is the best setting that some other systems have.
  */
 export function pointsElsewhere(durability: Visit['durability'], options: PlanOptions): PlannedPoint[] {
   const { valueBytes, outstanding } = options
@@ -107,14 +107,11 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
   })
 }
 
-/**
- * Tells whether a system takes part in an experiment that is not for all: it is one of those meant, or was
- * named.
- */
+/** True if a system takes part in a restricted experiment: it is listed in `ids`, or the user named it. */
 export const isIn = ({ id }: SystemShape, ids: readonly string[], { systems }: PlanOptions): boolean =>
   ids.includes(id) || (systems?.includes(id) ?? false)
 
-/** Plans the experiments that start a system in another way for each point, or a fresh one. */
+/** Plans the experiments that need a differently configured or freshly started system for each point. */
 export function sweeps(
   system: SystemShape,
   wanted: ReadonlySet<Experiment>,
@@ -125,7 +122,7 @@ export function sweeps(
   const { durability } = plain
   const isOurs = system.kind === 'catenary'
   const visits: Visit[] = []
-  // The systems in which the number of replicas says something.
+  // The systems for which it is useful to vary the number of replicas.
   if (isIn(system, ['catenary-craq', 'catenary-chain', 'catenary-raft', 'etcd', 'zookeeper'], options))
     for (const replicas of [1, 3, 5, 7].filter((count) => system.supports({ durability, replicas: count }))) {
       const points = [
@@ -161,8 +158,9 @@ function chainLengthPoints(replicas: number, options: PlanOptions): PlannedPoint
 }
 
 /**
- * Each replica has a client of its own, as in the CRAQ paper. Its share of a core is so small that seven
- * replicas and their clients together need less than one, and so the shares alone are the limit.
+ * Each replica has its own client, as in the CRAQ paper. Each replica gets so small a share of a core that
+ * seven replicas and their clients together need less than one core. So only the CPU quotas limit the
+ * throughput.
  */
 function scalingPoints(system: SystemShape, replicas: number, options: PlanOptions): PlannedPoint[] {
   const { valueBytes, outstanding } = options
@@ -179,7 +177,10 @@ function scalingPoints(system: SystemShape, replicas: number, options: PlanOptio
   return pointsOf('read-scaling', shapes, options)
 }
 
-/** Ten million take ours minutes to load, and a million take etcd as long: more are asked of nobody else. */
+/**
+ * Only Catenary is measured with a million keys or more. Loading ten million takes Catenary minutes, and
+ * loading one million takes etcd as long.
+ */
 function keyCountPoints({ id }: SystemShape, options: PlanOptions): PlannedPoint[] {
   const { valueBytes, long } = options
   const counts = [1000, 10_000, 100_000]
@@ -192,7 +193,7 @@ function keyCountPoints({ id }: SystemShape, options: PlanOptions): PlannedPoint
   return pointsOf('key-count', shapes, options)
 }
 
-/** The parts to kill, by the system's id or else by its kind. */
+/** The roles to kill, looked up by the system's id or else by its kind. */
 const PARTS_OF: Readonly<Record<string, readonly string[]>> = {
   'catenary-craq': ['head', 'middle', 'tail'],
   'catenary-raft': ['leader', 'follower'],
@@ -202,27 +203,25 @@ const PARTS_OF: Readonly<Record<string, readonly string[]>> = {
 
 const FAULT_TIMES = { warmUpMs: 500, killAtMs: 4000, restartAtMs: 10_000, measureMs: 16_000 }
 /**
- * A cold virtual machine writes so slowly that its pauses would be taken for those of a failure; JetStream's
- * followers take up to ten seconds to elect a leader.
+ * Systems that need longer times. A cold JVM writes so slowly that its pauses would look like a failure.
+ * JetStream's followers take up to ten seconds to elect a leader.
  */
 const FAULT_TIMES_OF: Readonly<Record<string, Partial<typeof FAULT_TIMES>>> = {
   zookeeper: { warmUpMs: 12_000 },
   jetstream: { restartAtMs: 16_000, measureMs: 22_000 },
 }
 
-/**
- * A fresh system for each fault where that is cheap: what one leaves behind must not count against the next.
- */
+/** Starts a fresh system for each fault if that is cheap, so that one fault does not affect the next. */
 function failureVisits(system: SystemShape, options: PlanOptions, plain: Condition): Visit[] {
   const { id, kind } = system
-  // Redis by itself promotes nobody: there is nothing to come back.
+  // Redis alone never promotes a replica, so there is no failover to measure.
   if (id.startsWith('redis')) return []
   const { killAtMs, restartAtMs, ...times } = { ...FAULT_TIMES, ...FAULT_TIMES_OF[id] }
   const workload = (readPercent: number, name: string) =>
     named(mix(readPercent, { valueBytes: options.valueBytes }), name)
   const points = (PARTS_OF[id] ?? PARTS_OF[kind] ?? []).flatMap((part) => {
-    // The writes are a load of their own: a mixed one would stand still as soon as all that it has
-    // outstanding are writes.
+    // The writes run as a separate load. A mixed load would stall once all its outstanding operations were
+    // writes.
     const beside = { workload: workload(0, `kill the ${part}${WRITES_MEANWHILE}`), loop: closed(8) }
     const shape = { workload: workload(100, `kill the ${part}`), outstanding: 8, beside }
     const fault = { part, killAtMs, restartAtMs }

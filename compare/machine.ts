@@ -9,7 +9,7 @@ import { medianOf } from './statistics.ts'
 const SYNCS = 101
 const BLOCK_BYTES = 4096
 
-/** Takes about a second where a disk is slow. */
+/** Takes about a second if the disk is slow. */
 export function describeMachine(directory: string): Machine {
   mkdirSync(directory, { recursive: true })
   const processors = cpus()
@@ -42,7 +42,7 @@ function medianSyncUs(directory: string): number {
   }
 }
 
-/** Numbers from statfs(2). */
+/** Names of file systems, by their magic number in statfs(2). */
 const FILE_SYSTEMS: Readonly<Record<number, string>> = {
   [0xef53]: 'ext4',
   [0x58465342]: 'xfs',
@@ -59,7 +59,9 @@ function fileSystemOf(directory: string): string {
   return FILE_SYSTEMS[number] ?? `type 0x${number.toString(16)}`
 }
 
-/** The commit of the checkout at `directory`; `unknown` where there is none, as in an installed package. */
+/**
+ * The git commit of the checkout at `directory`, or `unknown` if there is none, as in an installed package.
+ */
 export function commitOf(directory: string): string {
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', directory, ...words], {

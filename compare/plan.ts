@@ -17,20 +17,20 @@ export interface Plan {
 /** The systems that `--quick` compares, where they are installed. */
 const QUICK_SYSTEMS = ['catenary-craq', 'catenary-raft', 'etcd', 'zookeeper', 'redis', 'redis-wait']
 const REPLICAS = 3
-/** Rounds of the main results: a median of five. */
+/** Number of rounds for the main results, which are reported as a median of five. */
 const ROUNDS_OF_MAIN = 5
-/** The systems whose headline is a main result. */
+/** The systems whose headline experiment counts as a main result. */
 const MAIN_SYSTEMS = [OURS, 'etcd', 'zookeeper', 'jetstream', 'redis', 'redis-wait']
 /** The sweeps that are main results, for our own system. */
 const MAIN_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
-/** Rounds of the headline of all other systems. */
+/** Number of rounds of the headline experiment for all other systems. */
 const ROUNDS_OF_OTHERS = 3
 const ROUNDS_OF_SWEEPS = 1
-/** Rounds of the groups in which writes wait less than a system's own durability asks for. */
+/** Number of rounds for the durability settings that are weaker than a system's normal one. */
 const ROUNDS_OF_GROUPS = 2
 /**
- * One of each kind of system, which all experiments measure; the others take part in the headline. Who names
- * systems gets everything for each of them.
+ * One system of each kind. These take part in all experiments, and the others only in the headline
+ * experiment. A system that the user names explicitly takes part in all experiments too.
  */
 const REPRESENTATIVES = ['catenary-craq', 'catenary-raft', 'etcd', 'zookeeper', 'jetstream', 'redis-wait']
 
@@ -45,8 +45,7 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
   const rounds = Math.max(0, ...pairs)
   const visits: Visit[] = []
   for (let round = 1; round <= rounds; round++)
-    // The order rotates, because what a round leaves behind (caches, dirty pages) must not meet the same
-    // system every time.
+    // Rotate the order, so that leftovers (caches, dirty pages) do not affect the same system in every round.
     for (const system of rotated(chosen, round - 1)) {
       const now = new Set([...wanted].filter((experiment) => round <= roundsOf(system, experiment)))
       visits.push(...visitsOf(system, now, options, round))
@@ -96,12 +95,12 @@ function visitsOf(
   return visits
 }
 
-/** Tells whether the system has all operations of a point. Some peers have no scans. */
+/** True if the system supports all operations of a point. Some third-party stores have no scans. */
 function isAble({ lacks = [] }: SystemShape, { workload }: PlannedPoint): boolean {
   return lacks.every((type) => workload.shares[type] === undefined)
 }
 
-/** Points of several experiments that are the same measurement become one. */
+/** Merges points of different experiments that describe the same measurement. */
 function merged(points: readonly PlannedPoint[]): PlannedPoint[] {
   const alike = byName(points, ({ workload, loop, x, beside, quotaPercent }) =>
     JSON.stringify([workload, loop, x, beside, quotaPercent]),

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 
-/** The unit of /proc: Linux tells user space hundredths of a second, whatever the kernel counts in. */
+/** /proc reports CPU time in hundredths of a second, whatever tick rate the kernel uses internally. */
 const TICKS_PER_SECOND = 100
-/** Fields of /proc/<pid>/stat after the program's name: the state is the first. */
+/** Field indexes in /proc/<pid>/stat, counted from the state, which follows the program's name. */
 const USER = 11
 const SYSTEM = 12
 
@@ -14,7 +14,7 @@ const SYSTEM = 12
  */
 export function cpuSecondsOf(pid: number): number | null {
   const stat = textOf(`/proc/${pid}/stat`)
-  // The name stands in brackets and may hold anything, brackets and blanks too.
+  // The name is in parentheses and may contain any character, including parentheses and spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const ticks = Number(fields[USER]) + Number(fields[SYSTEM])
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : null
@@ -31,7 +31,7 @@ export function memoryBytesOf(pid: number): number | null {
   return kib === undefined ? null : Number(kib) * 1024
 }
 
-/** Reads a file that comes and goes with a process; empty where there is none. */
+/** Reads a file that disappears when its process exits. Returns an empty string if the file is missing. */
 export function textOf(path: string): string {
   try {
     return readFileSync(path, 'utf8')

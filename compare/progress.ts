@@ -1,4 +1,4 @@
-/** Shows how a comparison goes: a bar in a terminal, else a line for each point. */
+/** Displays the progress of a comparison: a bar in a terminal, otherwise one line for each point. */
 import cliProgress from 'cli-progress'
 import { latencyText, rateText } from '../runtime/number-text.ts'
 import { durationText, planMs } from './estimate.ts'
@@ -26,7 +26,7 @@ export class ProgressBar implements RunnerProgress {
       clearOnComplete: true,
       linewrap: false,
       forceRedraw: true,
-      // Ctrl-C is the runner's to handle: it stops what it has started.
+      // The runner handles Ctrl-C, because it must stop the processes that it has started.
       gracefulExit: false,
     }
     const { shades_classic } = cliProgress.Presets

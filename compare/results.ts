@@ -9,17 +9,17 @@ export const RESULTS_VERSION = 1
 
 export interface Results {
   readonly version: typeof RESULTS_VERSION
-  /** ISO 8601. */
+  /** When the comparison began, in ISO 8601 format. */
   readonly began: string
   readonly ended: string | null
-  /** The command line that repeats it. */
+  /** The command line that repeats the comparison. */
   readonly command: string
   readonly commit: string
   readonly machine: Machine
   readonly rounds: number
-  /** The options of the run, with which an interrupted one goes on. Absent in older files. */
+  /** The options of the run, needed to resume it after an interruption. Absent in older files. */
   readonly asked?: { readonly plan: PlanOptions; readonly paper: boolean }
-  /** Visits of the plan of which all was measured. */
+  /** Keys of the visits that were measured completely. */
   readonly finished?: readonly string[]
   readonly systems: readonly SystemRecord[]
   readonly points: readonly Point[]
@@ -31,15 +31,15 @@ export interface Results {
 export interface PlanOptions {
   readonly quick: boolean
   readonly only: readonly Experiment[] | null
-  /** Ids; null: all that there are (of `--quick`: the short list). */
+  /** Ids of the systems to measure. Null means all systems or, with `--quick`, the short list. */
   readonly systems: readonly string[] | null
-  /** Null: 5 for the headline, 1 for the sweeps and for `--quick`. */
+  /** Number of rounds. Null means the default: 5 for the headline, 1 for the sweeps and for `--quick`. */
   readonly rounds: number | null
-  /** The length of one measured span; null: as long as the experiment takes. */
+  /** The length of one measured span, or null for each experiment's default. */
   readonly seconds: number | null
   readonly valueBytes: number
   readonly outstanding: number
-  /** Ten million keys, too. */
+  /** Also measure with ten million keys. */
   readonly long: boolean
 }
 
@@ -64,18 +64,18 @@ export interface SystemRecord {
   readonly version: string
   readonly replicas: number
   readonly durability: string
-  /** Which systems it is compared with, like for like (see `SystemOptions.durability`). */
+  /** The durability group. Only systems of the same group are compared (see `SystemOptions.durability`). */
   readonly group?: 'durable' | 'relaxed' | 'memory'
   /** Flags and configuration that matter, one per line. */
   readonly flags: readonly string[]
-  /** How its load generator speaks to it, and why that is not the bottleneck. */
+  /** Describes the client that the load generator uses for this system, and why it is not the bottleneck. */
   readonly client: string
 }
 
-/** The promise of a read. A system may be measured at several levels. */
+/** The consistency guarantee of a read. A system may be measured at several levels. */
 export type ReadLevel = 'linearizable' | 'stale' | 'none'
 
-/** One measured condition, repeated. */
+/** One measured condition, with the results of all its rounds. */
 export interface Point {
   readonly system: string
   readonly experiment: Experiment
@@ -92,7 +92,7 @@ export interface Point {
    * replicas, chains or keys.
    */
   readonly x: number | null
-  /** One for each round that went through. */
+  /** One result for each round that completed. */
   readonly runs: readonly Run[]
 }
 
@@ -117,7 +117,7 @@ export type Experiment = (typeof EXPERIMENTS)[number]
 
 export interface Run {
   readonly load: LoadResult
-  /** Absent: an earlier point had warmed the system with all of these operations, or it is measured cold. */
+  /** Absent if an earlier point has already warmed up these operations, or if the system is measured cold. */
   readonly warmUp?: WarmUp
   /**
    * CPU seconds in the measured span of each server process, by its name; the load generator's is in `load`.
@@ -134,13 +134,13 @@ export interface Run {
     readonly bytes: number
     readonly syncs: number
   } | null
-  /** The failures that were caused meanwhile, in milliseconds from the beginning of the span. */
+  /** The faults that were injected during the run, with times relative to the start of the span. */
   readonly events: readonly { readonly atMs: number; readonly what: string }[]
 }
 
-/** A figure of a paper, repeated. */
+/** Our reproduction of a figure from a paper. */
 export interface Figure {
-  /** `craq-4`, `cr-6`. */
+  /** An id such as `craq-4` or `cr-6`. */
   readonly id: string
   readonly title: string
   readonly source: string
@@ -155,6 +155,6 @@ export interface Figure {
     /** The paper's numbers, where it gives them; null elsewhere. */
     readonly paper: readonly (readonly [number, number])[] | null
   }[]
-  /** The differences between ours and the paper's, and their reasons. */
+  /** How our results differ from the paper's, and why. */
   readonly remarks: readonly string[]
 }

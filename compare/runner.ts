@@ -1,6 +1,6 @@
 /**
- * Carries a plan out: one system at a time is started, filled, measured and stopped. What goes wrong with one
- * system is written down, and the others are measured all the same.
+ * Executes a plan. It starts, fills, measures and stops one system at a time. If a system fails, the problem
+ * is recorded and the other systems are still measured.
  */
 import { createHash } from 'node:crypto'
 import { durationText, needsLoading, pointMs, visitMs } from './estimate.ts'
@@ -14,40 +14,42 @@ import type { PlannedPoint, Visit } from './visit.ts'
 import { WarmKinds, type WarmUp, warmUp, warmUpMsMin } from './warm-up.ts'
 import { readShare } from './workloads.ts'
 
-/** The effects that the runner has on the world. */
+/** The side effects that the runner needs: processes, directories and time. */
 export interface RunnerTools {
   /** Writes all records of the workload once. */
   load(target: TargetSpec, workload: WorkloadSpec, signal: AbortSignal): Promise<void>
-  /** Runs a task in the load process, or in the one beside it. `onSpan` hears that the span begins. */
+  /** Runs a task in the main load process or in the second one. `onSpan` is called when the span begins. */
   measure(
     task: LoadTask,
     how: { signal: AbortSignal; onSpan?: () => void; isBeside?: true },
   ): Promise<LoadResult>
-  /** Ends the load processes, so that the next system finds nothing compiled for another one. */
+  /**
+   * Stops the load processes, so that the next system does not get code that was JIT-compiled for this one.
+   */
   endLoads(): void
-  /** CPU time of a process so far; null where it is gone. */
+  /** CPU time that a process has used so far, or null if it has exited. */
   cpuSeconds(pid: number): number | null
-  /** Memory that a process has now, in bytes; null where it is gone. */
+  /** Current memory use of a process in bytes, or null if it has exited. */
   memoryBytes(pid: number): number | null
   isAlive(pid: number): boolean
-  /** An empty directory for a visit. */
+  /** Creates an empty directory for a visit. */
   makeDirectory(name: string): string
   removeDirectory(path: string): void
-  /** Resolves early at the signal. */
+  /** Sleeps. Resolves early if the signal is aborted. */
   wait(ms: number, signal: AbortSignal): Promise<void>
   nowMs(): number
 }
 
-/** Hears how the run goes. */
+/** Receives progress updates from the runner. */
 export interface RunnerProgress {
-  /** A new system, or another condition of it. */
+  /** Called when a system is started, or is restarted with another configuration. */
   visit(visit: Visit, title: string): void
-  /** Tells what runs now. */
+  /** Reports the current activity. */
   doing(text: string): void
   measured(point: Omit<Point, 'runs'>, run: Run): void
-  /** Counts time of the plan that is over. */
+  /** Advances the progress by this much of the plan's estimated time. */
   spent(ms: number): void
-  /** Counts time of the plan that an earlier run has done. */
+  /** Advances the progress for work that an earlier, interrupted run has already done. */
   skipped(ms: number): void
   problem(system: string, what: string): void
 }
@@ -64,9 +66,9 @@ export interface RunnerOptions {
 const SEED = 1
 const UNLIMITED_PERCENT = 100_000
 
-/** A rate counts as reached at this share of it. */
+/** A target rate counts as reached if the measured rate is at least this share of it. */
 const REACHED = 0.97
-/** A visit ends after so many points that failed, although its system still runs. */
+/** A visit is abandoned after this many failed points, even if its system still runs. */
 const FAILED_POINTS_MAX = 2
 
 export async function runPlan(options: RunnerOptions): Promise<'done' | 'interrupted'> {
@@ -80,7 +82,7 @@ export async function runPlan(options: RunnerOptions): Promise<'done' | 'interru
     const failed = failures.get(condition) ?? 0
     if (store.results.finished.includes(key)) progress.skipped(visitMs(visit))
     else if (system === undefined) continue
-    // Where nothing went well twice in one condition, it will not the third time.
+    // Skip a configuration that has already failed completely twice.
     else if (failed >= 2) progress.spent(visitMs(visit))
     else {
       const outcome = await new VisitRun(system, visit, options).run()
@@ -94,14 +96,14 @@ export async function runPlan(options: RunnerOptions): Promise<'done' | 'interru
 const conditionOf = ({ system, durability, replicas, chains }: Visit) =>
   JSON.stringify([system, durability, replicas, chains])
 
-/** Tells it from all other visits of the plan: a run that goes on skips what is finished. */
+/** A key that identifies a visit within the plan. A resumed run uses it to skip finished visits. */
 export function visitKey(visit: Visit): string {
   const points = visit.points.map((point) => `${point.experiments[0]} ${labelOf(point)}`)
   const key = [visit.round, conditionOf(visit), ...points].join('|')
   return createHash('sha256').update(key).digest('hex').slice(0, 16)
 }
 
-/** Says which of the planned systems are missing. @returns the others. */
+/** Reports the planned systems that are not installed. @returns the installed ones. */
 async function presentSystems({ plan, systems, store, progress }: RunnerOptions): Promise<System[]> {
   const present: System[] = []
   for (const system of systems) {
@@ -121,7 +123,7 @@ class VisitRun {
   readonly #system: System
   readonly #visit: Visit
   readonly #options: RunnerOptions
-  /** Names the record and its points: the like-for-like groups of one system are told apart. */
+  /** The id under which the system and its points are recorded. It differs for each durability group. */
   readonly #id: string
   #loaded: WorkloadSpec | null = null
   #quotaPercent: number | null = null
@@ -136,7 +138,7 @@ class VisitRun {
     this.#id = visit.system + (visit.durability === 'durable' ? '' : `@${visit.durability}`)
   }
 
-  /** @returns what was measured of it; problems are written down. Never throws. */
+  /** @returns how much of the visit was measured. Records problems, and never throws. */
   async run(): Promise<'whole' | 'partly' | 'nothing'> {
     const { tools, progress, store, signal } = this.#options
     const visit = this.#visit
@@ -201,7 +203,7 @@ class VisitRun {
     return failed === 0
   }
 
-  /** True where the run that this one continues has measured the point. */
+  /** True if the interrupted run that is being resumed has already measured the point. */
   #isMeasured(point: PlannedPoint, variant: Variant): boolean {
     const { store } = this.#options
     return point.experiments.every(
@@ -220,7 +222,9 @@ class VisitRun {
     this.#quotaPercent = quotaPercent
   }
 
-  /** Warms the system if the point has a new kind of operation. No limit of the CPU holds meanwhile. */
+  /**
+   * Warms the system up if the point has a new kind of operation. No CPU quota applies during the warm-up.
+   */
   async #warm(running: RunningSystem, point: PlannedPoint, variant: Variant): Promise<WarmUp | null> {
     const hasQuota = point.quotaPercent !== null
     const msMin = warmUpMsMin(this.#visit.replicas, { isFirst: this.#warmKinds.isEmpty, hasQuota })
@@ -288,7 +292,7 @@ class VisitRun {
     const processes = await running.processes()
     let beganMs = 0
     let before: Promise<Snapshot> | null = null
-    // A fault that was planned must not outlive its point, nor may the load beside it.
+    // Cancels the planned fault and the second load when the point ends.
     const stopping = new AbortController()
     const both = AbortSignal.any([signal, stopping.signal])
     const faults = this.#inject(running, point, both)
@@ -299,7 +303,7 @@ class VisitRun {
             { ...task, ...point.beside, seed: task.seed + 1000 },
             { signal: both, isBeside: true },
           )
-    for (const promise of [faults, beside]) promise.catch(() => {}) // waited for below, or not at all
+    for (const promise of [faults, beside]) promise.catch(() => {}) // avoids unhandled rejections
     try {
       const load = await tools.measure(task, {
         signal,
@@ -351,7 +355,7 @@ class VisitRun {
   async #snapshot(running: RunningSystem, processes: Processes): Promise<Snapshot> {
     const { tools } = this.#options
     const cpuSeconds = new Map(processes.map(({ name, pid }) => [name, tools.cpuSeconds(pid)]))
-    // Asking for the traffic would take much of a small share of a core.
+    // Skip the traffic counters under a CPU quota: the request would use much of the server's small share.
     return { cpuSeconds, traffic: this.#quotaPercent === null ? await running.traffic() : null }
   }
 
@@ -366,7 +370,7 @@ class VisitRun {
     this.#problem(`${asked} operations a second were not reached (${variant.name}): ${got}`)
   }
 
-  /** Title and condition, for a problem. */
+  /** Describes the system and its configuration, for the report of a problem. */
   #where(): string {
     const { replicas, chains, round } = this.#visit
     return [
@@ -389,7 +393,7 @@ interface Snapshot {
   readonly traffic: Run['traffic']
 }
 
-/** After a fault a process has another pid, and its CPU time begins again. */
+/** Subtracts two snapshots. A process that was restarted has a new pid, and its CPU time starts at zero. */
 function between(before: Snapshot, after: Snapshot): Pick<Run, 'serverCpuSeconds' | 'traffic'> {
   const cpu = [...after.cpuSeconds].flatMap(([name, seconds]) =>
     seconds === null ? [] : [[name, Math.max(0, seconds - (before.cpuSeconds.get(name) ?? 0))]],
@@ -412,7 +416,7 @@ function variantsFor(
 ): readonly Variant[] {
   const way = wanted === 'attached' ? variants.find(({ attached }) => attached !== undefined) : undefined
   if (way?.attached) return [{ ...way, target: { kind: 'clients', clients: way.attached } }]
-  // Ways to read make no difference to what does not read.
+  // A workload without reads is the same in every read mode, so it is measured only once.
   return wanted === 'all' && readShare(workload) > 0 ? variants : variants.slice(0, 1)
 }
 
@@ -424,13 +428,13 @@ function labelOf({ workload, loop, x, experiments }: PlannedPoint): string {
   return `${workload.name}${size}, ${loopText(loop)}${x === null ? '' : ` (${x})`}`
 }
 
-/** The first lines of an error: last words of a server may be long. */
+/** Returns only the first lines of an error, because it may include a long server log. */
 function messageOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
   return message.length > 400 ? `${message.slice(0, 400)}…` : message
 }
 
-/** Sums a plan up in one line. */
+/** Summarizes a plan in one line. */
 export function planText(plan: Plan, ms: number): string {
   const systems = new Set(plan.visits.map(({ system }) => system)).size
   const points = plan.visits.reduce((sum, { points }) => sum + points.length, 0)

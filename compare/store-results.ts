@@ -1,4 +1,4 @@
-/** Holds what was measured so far, and keeps the file up to date: after each point, whole or not at all. */
+/** Holds the results so far, and rewrites their file atomically after each point. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import {
@@ -13,7 +13,7 @@ import {
 type Identity = Omit<Point, 'runs' | 'level'>
 type Frame = Pick<Results, 'began' | 'command' | 'commit' | 'machine' | 'rounds' | 'asked'>
 
-/** Results that still grow. */
+/** The results of a run in progress. */
 interface Held extends Results {
   ended: string | null
   figures: readonly Figure[]
@@ -27,7 +27,7 @@ export class ResultsStore {
   readonly results: Held
   readonly #path: string | null
 
-  /** @param path - of `results.json`; null: nothing is written. */
+  /** @param path - the path of `results.json`, or null to write no file. */
   constructor(path: string | null, frame: Frame & Partial<Held>) {
     this.#path = path
     const nothing = { finished: [], systems: [], points: [], problems: [] }
@@ -36,9 +36,9 @@ export class ResultsStore {
   }
 
   /**
-   * Goes on with what an earlier run has left; what it could not measure is tried again.
+   * Continues from the results of an earlier run. Whatever that run could not measure is tried again.
    *
-   * @param commit - of the program that goes on.
+   * @param commit - the git commit of the program that resumes the run.
    */
   static resume(path: string, before: Results, commit: string): ResultsStore {
     const isKnown = before.commit.split(', then ').includes(commit)
@@ -46,14 +46,13 @@ export class ResultsStore {
     return new ResultsStore(path, { ...(before as Held), commit: both })
   }
 
-  /** How often this was measured. */
+  /** The number of runs that are recorded for this point. */
   runsOf(point: Identity): number {
     return this.#find(point)?.runs.length ?? 0
   }
 
   /**
-   * The first record of a system stays: the sweeps start it with other numbers of replicas, and points say
-   * which.
+   * Keeps only the first record of a system. Sweeps vary the number of replicas, but each point records that.
    */
   addSystem(record: SystemRecord): void {
     if (!this.results.systems.some(({ id }) => id === record.id)) this.results.systems.push(record)
@@ -87,7 +86,7 @@ export class ResultsStore {
 const keyOf = ({ system, experiment, variant, workload, loop, x }: Identity) =>
   JSON.stringify([system, experiment, variant, workload, loop, x])
 
-/** @throws where there is no such file or it holds something else. */
+/** @throws if the file is missing or does not hold results. */
 export function readResults(path: string): Results {
   let read: Partial<Results> | null
   try {

@@ -1,9 +1,9 @@
-/** Sums the numbers of a comparison up: medians with their spread, and ratios of like with like. */
+/** Summarizes a comparison: medians with their spread, and ratios between comparable systems. */
 import type { Experiment, Point, ReadLevel, Results, Run, SystemRecord } from './results.ts'
 import { type Spread, spreadOf } from './statistics.ts'
 import { readShare } from './workloads.ts'
 
-/** The items by their names, in the order in which the names come. */
+/** Groups the items by name, in the order in which the names first appear. */
 export function byName<Item>(
   items: readonly Item[],
   nameOfItem: (item: Item) => string,
@@ -69,10 +69,10 @@ export function usualHeadline(results: Results): readonly Point[] {
   return pointsOf(results, 'headline').filter((point) => usual.includes(outstandingOf(point)))
 }
 
-/** Says when the name of a system also tells its way to read. */
+/** Controls when the displayed name of a system includes its read mode. */
 type Naming = 'where it reads' | 'always'
 
-/** One system read in one way, as a report names it. */
+/** Returns the name that reports use for a system and its read mode. */
 export function nameOf(results: Results, point: Point, when: Naming = 'where it reads'): string {
   const title = titleOf(results, point)
   const ways = new Set(
@@ -83,7 +83,7 @@ export function nameOf(results: Results, point: Point, when: Naming = 'where it 
     : title
 }
 
-/** Systems are compared with those of the same group, like for like. */
+/** A durability group. Only systems of the same group are compared. */
 export type Group = NonNullable<SystemRecord['group']>
 
 /** One condition of the headline, with everything that was measured under it. */
@@ -91,7 +91,7 @@ export interface Contest {
   readonly workload: string
   readonly outstanding: number
   readonly group: Group
-  /** Rates with many outstanding, latencies with one. */
+  /** Loads with many operations in flight compare rates. Loads with one compare latencies. */
   readonly measure: 'rate' | 'latency'
   readonly entries: readonly Entry[]
 }
@@ -108,8 +108,8 @@ export interface Entry {
 export const GROUPS = ['durable', 'relaxed', 'memory'] as const
 
 /**
- * The comparisons of the headline, group by group. Reads wait for no disk, so they are compared in the first
- * group alone.
+ * Lists the comparisons of the headline for each durability group. Reads do not wait for the disk, so they
+ * are compared only in the first group.
  */
 export function contests(results: Results): Contest[] {
   const groupIn = (point: Point): Group =>
@@ -140,7 +140,7 @@ function entriesOf(results: Results, points: readonly Point[], measure: Contest[
   return entries.sort(better)
 }
 
-/** The system whose results are ours: CRAQ, read as it is meant to be. */
+/** The system that reports call "ours": Catenary with CRAQ. */
 export const OURS = 'catenary-craq'
 
 export function oursIn({ entries }: Contest): Entry | null {
@@ -148,7 +148,9 @@ export function oursIn({ entries }: Contest): Entry | null {
   return ours.find(({ level }) => level === 'linearizable') ?? ours[0] ?? null
 }
 
-/** How many times better the first is: above 1, ours wins, whatever is measured. */
+/**
+ * How many times better `ours` is than `other`. Above 1 means that ours wins, for both rates and latencies.
+ */
 export function advantage(contest: Contest, ours: Entry, other: Entry): number {
   return contest.measure === 'rate'
     ? ours.value.median / other.value.median
@@ -166,7 +168,7 @@ export function contestTitle({ workload, outstanding, group, measure }: Contest)
   return `${what}, ${outstanding} outstanding${measure === 'latency' ? ', median' : ''}`
 }
 
-/** Rates by system and way to read, and by workload; null where nothing was measured. */
+/** A table of rates, by system and read mode, and by workload. A cell is null if it was not measured. */
 export function rateMatrix(results: Results, points: readonly Point[], when: Naming) {
   const columns = [...new Set(points.map(({ workload }) => workload.name))]
   const rows = [...byName(points, (point) => nameOf(results, point, when))].map(([name, own]) => {

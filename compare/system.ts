@@ -3,12 +3,14 @@ import type { OperationType, TargetSpec } from './load/target.ts'
 import type { ReadLevel, SystemRecord } from './results.ts'
 
 export interface SystemOptions {
-  /** Empty, and the system's own; the caller removes it. On the file system whose fdatasync is measured. */
+  /**
+   * An empty directory for this system, on the file system whose fdatasync is measured. The caller removes
+   * it.
+   */
   readonly directory: string
   /**
-   * `durable` is each product's honest setting for "acknowledged means kept", `relaxed` the like-for-like of
-   * a store that syncs now and then, and `memory` never waits for a disk. A system without such a setting
-   * says so by `supports`.
+   * `durable`: the product's setting in which an acknowledged write is never lost. `relaxed`: the store syncs
+   * periodically. `memory`: it never waits for a disk. `supports` tells which settings a system has.
    */
   readonly durability: 'durable' | 'relaxed' | 'memory'
   readonly replicas: number
@@ -16,12 +18,15 @@ export interface SystemOptions {
   readonly chains?: number
 }
 
-/** A way to read: a variant of a point. */
+/** A read mode of a system. A point can be measured once in each mode. */
 export interface Variant {
   readonly name: string
   readonly level: ReadLevel
   readonly target: TargetSpec
-  /** One client for each replica, which reads only there. Absent: not every replica answers such reads. */
+  /**
+   * One client for each replica, which reads only from that replica. Absent if some replicas do not serve
+   * such reads.
+   */
   readonly attached?: readonly TargetSpec[]
 }
 
@@ -29,21 +34,22 @@ export interface RunningSystem {
   readonly record: SystemRecord
   readonly variants: readonly Variant[]
   /**
-   * Server processes, for CPU accounting and for failures: name, pid, part it plays now (`leader`, `head`,
-   * `tail`, `member`...).
+   * Lists the server processes, for CPU accounting and fault injection. `part` is the current role, such as
+   * `leader`, `head`, `tail` or `member`.
    */
   processes(): Promise<readonly { readonly name: string; readonly pid: number; readonly part: string }[]>
-  /** Totals since the start, of what servers said to each other; null where it cannot be told. */
+  /** Total traffic between the servers since the start, or null if the system does not report it. */
   traffic(): Promise<{ messages: number; bytes: number; syncs: number } | null>
-  /** SIGKILL. Restart brings it back on the same data. */
+  /** Sends SIGKILL to a process. `restart` starts it again with the same data. */
   kill(name: string): Promise<void>
   restart(name: string): Promise<void>
   /**
-   * Limits each server process to a share of one core. Absent where that makes no sense. @throws where the
-   * machine cannot do it, saying why.
+   * Limits each server process to a share of one core. Absent if the system does not support that.
+   *
+   * @throws if the machine cannot limit the CPU. The error gives the reason.
    */
   limit?(percentOfOneCore: number): void
-  /** Ends everything that was started, however it stands. Never throws. */
+  /** Stops all processes that were started, in any state. Never throws. */
   stop(): Promise<void>
 }
 
@@ -51,22 +57,21 @@ export interface System {
   readonly id: string
   readonly title: string
   readonly kind: 'catenary' | 'peer'
-  /**
-   * The number of ways to read it, and the time to start and stop it on an idle machine. Only estimates use
-   * them.
-   */
+  /** The number of read modes, and the time to start and stop on an idle machine. Used only for estimates. */
   readonly effort: { readonly ways: number; readonly startMs: number }
-  /** True where it takes part only if somebody names it. Default: false. */
+  /** True if the system is measured only when the user names it. Default: false. */
   readonly onlyIfNamed?: boolean
-  /** The operations that it does not have. */
+  /** The operations that the system does not support. */
   readonly lacks?: readonly OperationType[]
   supports(options: Pick<SystemOptions, 'durability' | 'replicas'>): boolean
   /**
-   * Null where it is installed and recent enough; else what to do: `not installed:
-   * scripts/install-test-servers.sh --peers installs it`.
+   * Returns null if the system is installed and recent enough. Otherwise returns advice, such as `not
+   * installed: scripts/install-test-servers.sh --peers installs it`.
    */
   missing(): Promise<string | null>
-  /** @throws where it does not come up in time, with its last words. Nothing is left running then. */
+  /**
+   * @throws if the system is not ready in time. The error has the end of its log. Nothing is left running.
+   */
   start(options: SystemOptions): Promise<RunningSystem>
 }
 

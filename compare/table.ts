@@ -1,4 +1,4 @@
-/** The end of a comparison, in a terminal. */
+/** Formats the final results of a comparison as tables for a terminal. */
 
 import Table from 'cli-table3'
 import { bytesText, latencyText, microsText, rateText, timesText } from '../runtime/number-text.ts'
@@ -16,7 +16,7 @@ export function headlineTables(results: Results): string {
   return parts.join('\n\n')
 }
 
-/** @param left - the number of columns that hold words; the others hold numbers, on the right. */
+/** @param left - the number of left-aligned text columns. The other columns hold right-aligned numbers. */
 export function textTable(head: readonly string[], rows: readonly (readonly string[])[], left = 1): string {
   const colAligns = head.map((_, i): 'left' | 'right' => (i < left ? 'left' : 'right'))
   const style = { head: [], border: [] }

@@ -1,4 +1,4 @@
-/** The runner's hands: load processes, CPU time, directories. */
+/** The real implementation of `RunnerTools`: load processes, CPU time and directories. */
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,7 +28,7 @@ export function runnerTools(directory: string): RunnerTools {
       }
     },
     makeDirectory(name) {
-      // Its number makes it unlike all before, should one of those not go away.
+      // The number makes the name unique, in case an earlier directory could not be removed.
       const path = join(directory, `${++visits}-${name}`)
       rmSync(path, { recursive: true, force: true })
       mkdirSync(path, { recursive: true })

@@ -3,9 +3,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 const PAUSE_MS = 50
 
 /**
- * Tries again and again until there is an answer. An error, and null, mean "not yet".
+ * Retries until there is a result. An exception or null means "not yet".
  *
- * @param what - is said if there is none in time: `port 2181 does not serve`.
+ * @param what - the error message for a timeout, such as `port 2181 does not serve`.
  */
 export async function until<Answer>(
   what: string,

@@ -1,28 +1,41 @@
 /**
- * Warms a system up before it is measured, by one rule for all. A JVM or a Node.js process compiles its code
- * while it works, and needs several times as much CPU time for an operation until it has.
+ * Warms a system up before it is measured, by the same rule for all systems. A JVM or a Node.js process
+ * compiles its code while it runs. Until it has finished, an operation needs several times as much CPU time.
  */
 import type { Loop, WorkloadSpec } from './load/task.ts'
 
 export interface WarmUp {
   readonly ms: number
-  /** CPU time of servers and load for one operation in each slice, in microseconds. */
+  /**
+   * CPU time per operation in each time slice, for the servers and the load generator together, in
+   * microseconds.
+   */
   readonly costsUs: readonly number[]
-  /** False: the time was up while the cost was still falling. */
+  /** False if the warm-up reached its time limit while the cost was still falling. */
   readonly isSettled: boolean
 }
 
-/** The first slices are so long. Later ones take a quarter of the time so far, because gains come slower. */
+/**
+ * Length of the first time slices. Later slices take a quarter of the time so far, because gains slow down.
+ */
 const SLICE_MS = 600
 /** A slice counts as cheaper if it costs this share less than every earlier one. */
 const GAIN = 0.05
 const CALM_SLICES = 2
-/** While the compilers of many processes queue for a few cores, the cost stands still at a high level. */
+/**
+ * Minimum time per replica for the first warm-up. While many JIT compilers compete for a few cores, the cost
+ * stays high and only seems to have settled.
+ */
 const REPLICA_MS = 1500
-/** Work that is left over weighs much in a small share of a core, such as a store's batch after 5 s. */
+/**
+ * Minimum warm-up before a run under a CPU quota. Leftover work, such as a batch that a store processes after
+ * 5 s, would use much of the small quota.
+ */
 const BEFORE_QUOTA_MS = 5500
 
-/** Returns the least time of a warm-up. `isFirst`: the system has had none yet. */
+/**
+ * Returns the minimum time of a warm-up. `isFirst` is true for the first warm-up after the system's start.
+ */
 export const warmUpMsMin = (
   replicas: number,
   { isFirst, hasQuota }: { isFirst: boolean; hasQuota: boolean },
@@ -33,7 +46,7 @@ export const WARM_UP_RULE =
   `time by ${GAIN * 100} %, and is then measured for longer than that took. ` +
   `The first warm-up after a start lasts at least ${REPLICA_MS / 1000} s for each replica. The rule is the same for all systems.`
 
-/** @param runSlice - runs the load for so many milliseconds, and returns the cost of an operation. */
+/** @param runSlice - runs the load for the given milliseconds, and returns the cost of an operation. */
 export async function warmUp(
   runSlice: (ms: number) => Promise<number>,
   { msMin, msMax }: { readonly msMin: number; readonly msMax: number },
@@ -60,10 +73,10 @@ export class WarmKinds {
   }
 
   /**
-   * Notes the kinds of a load. Each way to read is a kind. So is an operation that comes alone, because it
-   * spends its time in code that a batch runs only once.
+   * Records the kinds of operations in a load. Each read mode is a separate kind. So is a load with one
+   * operation in flight, because it spends its time in code that a batch runs only once.
    *
-   * @returns whether any of them is new.
+   * @returns whether any of the kinds is new.
    */
   add({ workload, loop }: { readonly workload: WorkloadSpec; readonly loop: Loop }, way: string): boolean {
     const { size } = this.#kinds

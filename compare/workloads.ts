@@ -7,7 +7,7 @@ export const RECORDS = 10_000
 export const DEEP = 256
 const UNIFORM: KeyChooser = { type: 'uniform' }
 
-/** Ends the name of the writes beside reads, where something dies. */
+/** Suffix for the name of the write load that runs beside the reads in a failure experiment. */
 export const WRITES_MEANWHILE = ': writes'
 
 interface Shape {
@@ -38,7 +38,7 @@ export function mix(readPercent: number, shape: Shape): WorkloadSpec {
 /** Share of the operations that only read. */
 export const readShare = ({ shares }: WorkloadSpec): number => (shares.read ?? 0) + (shares.scan ?? 0)
 
-/** YCSB's own: ten fields of a hundred bytes. Here a record is one value. */
+/** YCSB's record size: ten fields of a hundred bytes. Here a record is a single value. */
 const YCSB_VALUE_BYTES = 1000
 const SCAN_LENGTH_MAX = 100
 

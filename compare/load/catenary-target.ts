@@ -1,6 +1,7 @@
 /**
- * The store through the core of its own client, so that what is measured is what applications get: the same
- * routes, sessions, retries and batches. Only the promise that a client makes for each operation is left out.
+ * Drives Catenary through the core of its own client, so that we measure what applications get: the same
+ * routing, sessions, retries and batches. Only the promise that the client creates for each operation is left
+ * out.
  */
 import { startEngine } from '../../client/connect.ts'
 import type { Destination } from '../../client/core/events.ts'
@@ -10,11 +11,11 @@ import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { Done, Target, TargetSpec } from './target.ts'
 
-/** An operation that took so long has failed. Applications get the same by default. */
+/** An operation fails after this time. Applications have the same default. */
 const TIMEOUT_MS = 10_000
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-/** @throws where no server of the cluster tells of its chains. */
+/** @throws if no server of the cluster returns the map of its chains. */
 export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Promise<Target> {
   const { servers, transport, reads: policy, zone } = spec
   const consistency = { type: spec.consistency }
@@ -34,8 +35,8 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
       const destination = { type: 'slot', slot: slotOf(key) } as const
       if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
       if (operation.type === 'scan') {
-        // Slots scatter the keys over all chains: the first `limit` of them all are among the first `limit`
-        // of each.
+        // Slots spread the keys over all chains. Any chain may hold the first `limit` keys, so ask each for
+        // `limit`.
         const { limit } = operation
         const command = { type: 'scan', prefix: asKey(''), after: keyBefore(key), limit } as const
         const gather = onceAll(engine.chains.length, done)
@@ -51,7 +52,7 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
   }
 }
 
-/** Calls `done` with the first error, after so many calls. */
+/** Returns a callback that calls `done` after it was called `calls` times, and passes on the first error. */
 function onceAll(calls: number, done: Done): Done {
   let left = calls
   let first: string | null = null
@@ -61,15 +62,15 @@ function onceAll(calls: number, done: Done): Done {
   }
 }
 
-/** A client that is full refuses at once, and `done` must not be called from inside of `submit`. */
+/** An overloaded client refuses synchronously, but `done` must not be called from inside `submit`. */
 const waiterOf = (done: Done): Waiter => ({
   done: () => done(null),
   failed: ({ message }) => queueMicrotask(() => done(message)),
 })
 
 /**
- * A key that is less than this one, and greater than all keys of letters and digits before it: a scan begins
- * behind a key, and those of YCSB begin at one.
+ * Returns a key just below `key`: no key of letters and digits lies between the two. Our scans start after a
+ * key, but YCSB's scans start at a key.
  */
 function keyBefore(key: Key): Key {
   const last = key.length - 1

@@ -1,14 +1,12 @@
 import type { OperationStream } from '../workload/operation-stream.ts'
 import type { Done, OperationType, Target, WireOperation } from './target.ts'
 
-/**
- * One operation in flight. Used again for the next, with the same callback: an operation costs no closure.
- */
+/** One operation in flight. The slot and its callback are reused, so an operation allocates no closure. */
 export class Slot {
   type: OperationType = 'read'
-  /** When it was issued, or, in an open loop, due. */
+  /** When the operation was issued or, in an open loop, when it was due. */
   startedMs = 0
-  /** The write that follows, while the read of a read-modify-write is under way; else null. */
+  /** During the read of a read-modify-write, the write that will follow it. Otherwise null. */
   update: WireOperation | null = null
   isBusy = false
   readonly done: Done
@@ -44,7 +42,7 @@ export class Flight {
     this.#free.push(slot)
   }
 
-  /** Issues the next operation of the stream, in a slot that carries nothing. */
+  /** Issues the next operation of the stream in a free slot. */
   issue(startedMs: number, slot: Slot = this.#free.pop() ?? this.#newSlot()): void {
     const operation = this.#stream.next()
     slot.type = operation.type

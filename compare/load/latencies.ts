@@ -1,14 +1,16 @@
 import { build } from 'hdr-histogram-js'
 import type { LatencySummary } from './task.ts'
 
-/** Histograms count tenths of microseconds: one digit more than is shown. */
+/** Histograms count tenths of microseconds: one digit more than reports display. */
 const UNITS_PER_MS = 10_000
 const UNITS_PER_US = 10
-/** Two hundred seconds, within 32 bits: the histogram's fast path. What took longer counts as this. */
+/**
+ * Two hundred seconds, which fits the histogram's fast 32-bit path. Longer latencies are recorded as this.
+ */
 const UNITS_MAX = 2_000_000_000
 const CDF_POINTS = 100
 
-/** Latencies of one kind of operation, to three digits. */
+/** A histogram of the latencies of one kind of operation, with three significant digits. */
 export class Latencies {
   readonly #histogram = build({
     bitBucketSize: 32,
@@ -47,7 +49,7 @@ export class Latencies {
   }
 }
 
-/** Every percent, and then the tail in ever smaller steps. */
+/** Samples the cumulative distribution at every percent, and in smaller and smaller steps near 100%. */
 function cdf(at: (percentile: number) => number): [number, number][] {
   const shares = Array.from({ length: CDF_POINTS - 1 }, (_, i) => (i + 1) / CDF_POINTS)
   shares.push(0.995, 0.999, 0.9995, 0.9999, 1)

@@ -1,4 +1,4 @@
-/** A load process: its parent sends it one task after another, and it answers each with what it counted. */
+/** A load generator process. Its parent sends it one task at a time, and it replies with the measurements. */
 import { openTarget } from './open-target.ts'
 import { runLoad } from './run-load.ts'
 import type { LoadResult, LoadTask } from './task.ts'
@@ -27,5 +27,5 @@ async function work(task: LoadTask): Promise<void> {
 }
 
 process.once('disconnect', () => process.exit(0))
-process.once('SIGINT', () => {}) // of the terminal, which sends it to all: this process ends with its parent
+process.once('SIGINT', () => {}) // Ctrl-C reaches all processes; this one exits with its parent
 process.on('message', (task: LoadTask) => void work(task))

@@ -8,14 +8,14 @@ import type { WorkloadSpec } from './task.ts'
 const OUTSTANDING = 256
 /** Large records are loaded fewer at a time, so that no queue of a store overflows. */
 const BYTES_IN_FLIGHT_MAX = 4 * 1024 * 1024
-/** Overload, a redirect after a start: what passes by itself. */
+/** Retries cover temporary errors, such as overload or a redirect just after the start. */
 const TRIES_MAX = 20
 const PAUSE_MS = 50
 
 /**
- * Writes every record with which a workload begins, once.
+ * Writes each initial record of a workload once.
  *
- * @throws the last error, where a record was refused again and again; the signal's reason.
+ * @throws the last error if a record failed on every try, or the signal's reason if it is aborted.
  */
 export async function loadRecords(
   spec: TargetSpec,
@@ -42,7 +42,7 @@ export function insertAll(target: Target, workload: WorkloadSpec, signal?: Abort
   }
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => {
-      next = workload.recordCount // the other inserters begin nothing more
+      next = workload.recordCount // stops the other inserters
       reject(error)
     }
     signal?.addEventListener('abort', () => fail(signal.reason), { once: true })

@@ -1,11 +1,11 @@
 import type { Loop, OpenLoopSummary } from './task.ts'
 
-/** Half a thousandth of an operation: rounding must neither lose one nor add one. */
+/** Tolerance, in operations, so that floating-point rounding neither loses nor adds an operation. */
 const ROUNDING = 5e-4
 
 /**
- * When the operations of an open loop are due: every `1 / perSecond`, whatever becomes of those before. Times
- * are of one clock, in milliseconds.
+ * The schedule of an open loop: one operation is due every `1 / perSecond` seconds, whether or not earlier
+ * ones have completed. All times are milliseconds on the same clock.
  */
 export class OpenSchedule {
   readonly #startMs: number
@@ -16,7 +16,7 @@ export class OpenSchedule {
   readonly #end: number
   /** Number of the operation that begins next. */
   #next = 0
-  /** Operations below this number had to wait because as many as allowed were in flight. */
+  /** Operations with a lower number had to wait, because the limit of operations in flight was reached. */
   #heldBelow = 0
   #overrun = 0
   /** Operations of the span that have been answered or have failed. */
@@ -30,7 +30,7 @@ export class OpenSchedule {
     this.#end = Math.ceil((span.warmUpMs + span.measureMs) / this.#periodMs - ROUNDING)
   }
 
-  /** True if the operation that was due then belongs to the measured span. */
+  /** True if the operation that was due at `dueMs` belongs to the measured span. */
   isIn(dueMs: number): boolean {
     return Math.round((dueMs - this.#startMs) / this.#periodMs) >= this.#first
   }
@@ -40,7 +40,9 @@ export class OpenSchedule {
     return this.#next >= this.#end
   }
 
-  /** When the operation was due that may begin now; null where none is due, or too many are in flight. */
+  /**
+   * Takes the next operation and returns its due time. Returns null if none is due or too many are in flight.
+   */
   take(nowMs: number, inFlight: number): number | null {
     if (this.#startMs + this.#next * this.#periodMs > nowMs) return null
     if (inFlight < this.#outstandingMax) return this.skip()
@@ -48,7 +50,7 @@ export class OpenSchedule {
     return null
   }
 
-  /** Takes the next one, due or not: when it is due, or null where there is none. */
+  /** Takes the next operation even if it is not due yet. Returns its due time, or null if none is left. */
   skip(): number | null {
     if (this.isExhausted) return null
     if (this.#next >= this.#first && this.#next < this.#heldBelow) this.#overrun++

@@ -3,11 +3,11 @@ import { openPeer } from './peers/open-peer.ts'
 import type { Done, Target, TargetSpec } from './target.ts'
 
 /**
- * Connects to a store. The target is ready: what it needs to know of the store, it knows.
+ * Connects to a store, and returns a target that is ready for operations.
  *
- * @param options.retries - the caller goes on after errors: an operation without an answer is then given up
- * after two seconds. Default: false, and fifteen seconds.
- * @throws where the store cannot be reached.
+ * @param options.retries - true if the caller continues after errors. An operation then times out after two
+ * seconds instead of fifteen. Default: false.
+ * @throws if the store cannot be reached.
  */
 export function openTarget(spec: TargetSpec, options = { retries: false }): Promise<Target> {
   if (spec.kind === 'catenary') return openCatenary(spec)
@@ -16,7 +16,10 @@ export function openTarget(spec: TargetSpec, options = { retries: false }): Prom
   return openPeer(spec, options)
 }
 
-/** Each slot of a closed loop has its own `done`, by which it stays with one client. */
+/**
+ * Combines several clients into one target. Each slot of a closed loop has its own `done` callback, which is
+ * used to pin the slot to one client.
+ */
 function sideBySide(clients: readonly Target[]): Target {
   const clientOf = new Map<Done, Target | undefined>()
   return {

@@ -6,20 +6,20 @@ import type { LoadResult, LoadTask } from './task.ts'
 
 interface LoadProcessOptions {
   readonly signal?: AbortSignal
-  /** The measured span has begun. */
+  /** Called when the measured span begins. */
   readonly onSpan?: () => void
 }
 
 /**
- * Runs loads in processes of their own, so that they share no event loop with anything. A process that has
- * done its task takes the next one, and so stays as warm as the store.
+ * Runs each load in a separate process, so that it has its own event loop. A process is reused for the next
+ * task, so its JIT-compiled code stays as warm as the store's.
  */
 export class LoadProcesses {
   readonly #idle: ChildProcess[] = []
 
   /**
-   * @throws where an operation failed (unless errors are tolerated), the store cannot be reached, or the
-   * process died. The signal's reason.
+   * @throws if an operation failed (unless errors are tolerated), the store cannot be reached, or the process
+   * died. Throws the signal's reason if it is aborted.
    *
    * @example
    * const result = await processes.run(task, { signal })
@@ -27,7 +27,7 @@ export class LoadProcesses {
    */
   async run(task: LoadTask, { signal, onSpan }: LoadProcessOptions = {}): Promise<LoadResult> {
     signal?.throwIfAborted()
-    // It keeps its memory as the store's servers do, so that garbage costs all of them alike.
+    // Use the servers' Node.js memory flags, so that garbage collection costs the same in all processes.
     const child =
       this.#idle.pop() ??
       fork(builtFile('compare/load/load-process.js'), [], { execArgv: [...NODE_ARGS.server] })
@@ -54,7 +54,7 @@ export class LoadProcesses {
     }
   }
 
-  /** Ends the processes that wait for a task. */
+  /** Stops the idle processes. */
   end(): void {
     for (const child of this.#idle.splice(0)) child.kill('SIGKILL')
   }

@@ -1,4 +1,4 @@
-/** One load, from this process, on a target that is open. */
+/** Runs one load from this process against a connected target. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
@@ -10,24 +10,26 @@ import type { Load, LoadResult } from './task.ts'
 import { Ticker } from './ticker.ts'
 
 /**
- * How long operations that are in flight at the end may take: this since the last answer, for a deep queue of
- * large values moves slowly; and in all.
+ * How long to wait for operations that are still in flight at the end. `GRACE_MS` counts from the last reply,
+ * because a deep queue of large values drains slowly. `GRACE_MS_MAX` limits the total.
  */
 const GRACE_MS = 2000
 const GRACE_MS_MAX = 15_000
 const GRACE_STEP_MS = 5
 /**
- * A closed loop whose operation failed begins the next one so much later: a dead target must not be asked a
- * million times a second.
+ * After a failed operation, a closed loop waits this long. Otherwise it would call a dead target a million
+ * times a second.
  */
 const AFTER_ERROR_MS = 10
-/** An open loop looks so often at least what is due, and not oftener: a finer sleep does not exist. */
+/**
+ * The shortest interval at which an open loop checks for due operations. The system cannot sleep for less.
+ */
 const TICK_MS_MIN = 0.1
 
 /**
  * Drives the target for the task's warm-up and its measured span. Does not close it.
  *
- * @throws where an operation failed and the task does not tolerate it, or nothing was answered.
+ * @throws if an operation failed and the task does not tolerate errors, or if nothing was answered.
  */
 export function runLoad(task: Load, target: Target): Promise<LoadResult> {
   return new LoadRun(task, target).run()
@@ -40,7 +42,7 @@ class LoadRun {
   readonly #flight: Flight
   readonly #stream: OperationStream
   readonly #schedule: OpenSchedule | null
-  /** Rejects where the run ends before its time. */
+  /** Rejects if the run ends early. */
   readonly #broken: Promise<never>
   #break: (error: Error) => void = () => {}
   #isOver = false
@@ -56,7 +58,7 @@ class LoadRun {
     this.#broken = new Promise<never>((_, reject) => {
       this.#break = reject
     })
-    this.#broken.catch(() => {}) // this only matters to calls that still wait for it
+    this.#broken.catch(() => {}) // avoids an unhandled rejection when nothing awaits it
   }
 
   async run(): Promise<LoadResult> {
@@ -83,7 +85,7 @@ class LoadRun {
     return Promise.race([this.#broken, sleep(Math.max(0, atMs - performance.now()))])
   }
 
-  /** Issues what is due in an open loop and may be in flight. */
+  /** Issues the due operations of an open loop, up to the limit of operations in flight. */
   #issueDue(nowMs: number): void {
     while (!this.#isOver) {
       const dueMs = this.#schedule?.take(nowMs, this.#flight.inFlight) ?? null
@@ -119,7 +121,9 @@ class LoadRun {
     else setTimeout(() => this.#goOn(slot, performance.now()), AFTER_ERROR_MS)
   }
 
-  /** Waits for what is in flight; in an open loop also for what was due and could not begin in time. */
+  /**
+   * Waits for the operations in flight. An open loop also waits for those that were due but have not begun.
+   */
   async #drain(): Promise<void> {
     const schedule = this.#schedule
     const endedMs = performance.now()
@@ -127,7 +131,7 @@ class LoadRun {
     while (this.#flight.inFlight > 0 || schedule?.isExhausted === false) {
       const nowMs = performance.now()
       if (nowMs - answeredMs > GRACE_MS || nowMs - endedMs > GRACE_MS_MAX) break
-      // What an open loop cannot answer soon counts as unanswered.
+      // Only a closed loop extends the wait. In an open loop, late operations count as unanswered.
       if (schedule === null && this.#answered > answered) [answered, answeredMs] = [this.#answered, nowMs]
       await sleep(GRACE_STEP_MS)
     }
@@ -140,8 +144,8 @@ class LoadRun {
   }
 
   /**
-   * Operations of an open loop without an answer have waited so long at least: to leave them out would
-   * flatter.
+   * Records the unanswered operations of an open loop with the time that they have waited so far. Leaving
+   * them out would make the latencies look better than they are.
    */
   #countUnanswered(schedule: OpenSchedule): void {
     const nowMs = performance.now()

@@ -2,7 +2,7 @@ import { Latencies } from './latencies.ts'
 import type { OperationType } from './target.ts'
 import type { LatencySummary, LoadResult, LoadTask } from './task.ts'
 
-/** Counts what ends in the measured span of a run. Times are of `performance.now()`. */
+/** Counts the operations that complete in the measured span of a run. Times come from `performance.now()`. */
 export class Tally {
   readonly #beganMs: number
   readonly #task: Pick<LoadTask, 'measureMs' | 'bucketMs'>

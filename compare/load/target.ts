@@ -5,29 +5,29 @@ import type { ReadPolicy } from '../../client/core/events.ts'
 /** Keys have one byte per character. */
 export type Operation =
   | { readonly type: 'read'; readonly key: string }
-  /** Overwrites a value that is there. */
+  /** Overwrites an existing value. */
   | { readonly type: 'update'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'insert'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'scan'; readonly key: string; readonly limit: number }
   | { readonly type: 'read-modify-write'; readonly key: string; readonly value: Uint8Array }
 
 export type OperationType = Operation['type']
-/** The operations that a store has to know: a read-modify-write is a read, and then an update. */
+/** The operations that a store must support. A read-modify-write is sent as a read and then an update. */
 export type WireOperation = Exclude<Operation, { type: 'read-modify-write' }>
 
-/** Called with what went wrong, or null. */
+/** Called with the error message, or with null on success. */
 export type Done = (error: string | null) => void
 
 export interface Target {
   /**
-   * Begins an operation. Those of one iteration leave together when it ends, in as few pieces as the protocol
-   * allows. `done` is called exactly once, and never from inside of this call.
+   * Starts an operation. The operations of one event-loop iteration are sent together at its end, in as few
+   * writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
   submit(operation: WireOperation, done: Done): void
   close(): Promise<void>
 }
 
-/** How to reach a store: data, since the load generator is a process of its own. */
+/** How to reach a store. This is plain data, because it is sent to the load generator's process. */
 export type TargetSpec =
   /**
    * A Catenary cluster, over the native protocol. `servers`, `transport` and `reads` are those of `connect`.
@@ -44,7 +44,7 @@ export type TargetSpec =
   | { readonly kind: 'clients'; readonly clients: readonly TargetSpec[] }
   | PeerSpec
 
-/** A store of another project. */
+/** A third-party store. */
 export type PeerSpec =
   | {
       readonly kind: 'etcd'
@@ -58,8 +58,8 @@ export type PeerSpec =
     }
   | { readonly kind: 'jetstream'; readonly endpoints: readonly string[]; readonly bucket: string }
   /**
-   * `replicas`: read there, too, as clients of a Redis Cluster may. `wait`: replicas that each write is
-   * confirmed by (WAIT), 0 for none.
+   * `replicas`: servers that also take reads, as in a Redis Cluster. `wait`: how many replicas must confirm
+   * each write (WAIT), or 0.
    */
   | {
       readonly kind: 'redis'

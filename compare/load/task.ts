@@ -1,17 +1,17 @@
 /**
- * The order that a load process gets, and its answer. Both are plain data, because they cross a process
+ * The task that a load process receives, and its result. Both are plain data, because they cross a process
  * boundary.
  */
 import type { OperationType, TargetSpec } from './target.ts'
 
 export type KeyChooser =
-  /** All records alike. */
+  /** All records are equally likely. */
   | { readonly type: 'uniform' }
   /** YCSB's scrambled zipfian. */
   | { readonly type: 'zipfian'; readonly constant: number }
-  /** YCSB's `latest`: zipfian, the newest record the most popular. */
+  /** YCSB's `latest`: a zipfian distribution in which the newest record is the most popular. */
   | { readonly type: 'latest'; readonly constant: number }
-  /** All operations on so many keys: 1 is one hot key. */
+  /** All operations go to `keys` keys. With 1, there is a single hot key. */
   | { readonly type: 'hot'; readonly keys: number }
 
 export interface WorkloadSpec {
@@ -26,8 +26,8 @@ export interface WorkloadSpec {
 }
 
 /**
- * Closed: so many operations are always in flight. Open: they begin at a fixed rate, whatever becomes of
- * them, and latency counts from the moment at which each was due.
+ * A closed loop keeps a fixed number of operations in flight. An open loop starts operations at a fixed rate
+ * without waiting for replies, and measures latency from the time at which each was due.
  */
 export type Loop =
   | { readonly type: 'closed'; readonly outstanding: number }
@@ -43,9 +43,9 @@ export interface Load {
   readonly warmUpMs: number
   readonly measureMs: number
   readonly seed: number
-  /** Counts per so many milliseconds, for timelines of failures; null for none. */
+  /** Bucket width for the timeline of a failure experiment, or null for no timeline. */
   readonly bucketMs: number | null
-  /** Go on where operations fail (a failure experiment), or end with the first error. */
+  /** True: continue after failed operations, as failure experiments do. False: stop at the first error. */
   readonly tolerateErrors: boolean
 }
 
@@ -67,25 +67,27 @@ export interface LatencySummary {
 }
 
 export interface LoadResult {
-  /** The length of the measured span, as it really was. */
+  /** The actual length of the measured span. */
   readonly seconds: number
   readonly perSecond: number
   readonly errors: number
   readonly firstError: string | null
   readonly all: LatencySummary
   readonly byType: Readonly<Partial<Record<OperationType, LatencySummary>>>
-  /** CPU time of the load process in the measured span: near `seconds`, the client is the bottleneck. */
+  /**
+   * CPU time of the load process in the measured span. If it is near `seconds`, the client is the bottleneck.
+   */
   readonly clientCpuSeconds: number
   /**
    * Completed operations and errors in each bucket from the beginning of the span; null where no `bucketMs`
    * was given.
    */
   readonly timeline: readonly { readonly done: number; readonly errors: number }[] | null
-  /** How an open loop held its rate; null for a closed one. */
+  /** How well an open loop kept its rate, or null for a closed loop. */
   readonly open?: OpenLoopSummary | null
 }
 
-/** How well an open loop held its rate. */
+/** How well an open loop kept its rate. */
 export interface OpenLoopSummary {
   /** Operations that were due in the measured span. */
   readonly due: number

@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads'
 
 /**
- * Timers of the event loop have whole milliseconds; a thread that sleeps wakes its owner to a tenth of one,
- * and burns nothing meanwhile.
+ * Source of the timer thread. Event-loop timers have a resolution of 1 ms. A sleeping thread can wake the
+ * main thread to within 0.1 ms, and uses no CPU while it sleeps.
  */
 const SOURCE = `
 const { workerData, parentPort } = require('node:worker_threads')
@@ -17,12 +17,12 @@ for (;;) {
 }
 `
 const STOP = 0
-/** Set while a tick has been sent and not been heard: a busy owner gets one, not a thousand. */
+/** Set while a tick is sent but not yet handled, so that ticks do not pile up for a busy main thread. */
 const PENDING = 1
 
 /**
- * Calls `onTick` every `periodMs` from now on, as nearly as the system's sleep allows; ticks that nobody had
- * time for are left out.
+ * Calls `onTick` every `periodMs`, as precisely as the system's sleep allows. Ticks are skipped while the
+ * main thread is busy.
  */
 export class Ticker {
   readonly #flags = new Int32Array(new SharedArrayBuffer(8))

@@ -1,4 +1,4 @@
-/** Turns the measurements of a comparison into the prices of a simulation. */
+/** Derives the event costs of a simulation from the measurements of a comparison. */
 import type { Point, Results, Run } from '../results.ts'
 import { spreadOf } from '../statistics.ts'
 import { usualHeadline } from '../summary.ts'

@@ -13,14 +13,15 @@ interface Surroundings extends Pick<PricedServer['world'], 'costs' | 'tickUs'> {
 }
 
 /**
- * A manager that does what a figure says, by the rules of the chain (ARCHITECTURE §4). It drops a dead
- * server, and lets a server join at the tail. It appends the joiner when that has caught up, and marks it as
- * serving after the handoff. News to it and from it takes as long as one message.
+ * A chain manager that the code of a figure controls, and that follows the chain's rules (ARCHITECTURE §4).
+ * It drops a dead server, and lets a server join at the tail. It appends the joiner when that has caught up,
+ * and marks it as serving after the handoff. Each report to it and each update from it takes one message
+ * delay.
  */
 export class ChainManager {
   /** Configurations that the manager has written. */
   readonly configs = new Map<ChainId, ChainConfig>()
-  /** Configurations that replicas and clients have heard of. */
+  /** Configurations that replicas and clients have received. */
   readonly map = new Map<ChainId, ChainConfig>()
   readonly #world: Surroundings
   /** Servers that will join each chain next, in order. */
@@ -30,7 +31,7 @@ export class ChainManager {
     this.#world = world
   }
 
-  /** Forms a new chain of these servers, head first. It serves as soon as its links are made. */
+  /** Forms a new chain of these servers, head first. The chain serves as soon as its replicas are linked. */
   form(chain: ChainId, servers: readonly PricedServer[]): void {
     this.#publish(
       chain,
@@ -38,7 +39,7 @@ export class ChainManager {
     )
   }
 
-  /** The session of this server has ended, so its chain drops it. */
+  /** Removes a server whose session has expired from a chain. */
   evict(chain: ChainId, server: ServerId): void {
     const config = this.configs.get(chain)
     if (config === undefined) return
@@ -48,7 +49,7 @@ export class ChainManager {
     this.#next(chain)
   }
 
-  /** Lets this server, which is alive and empty, become a member. */
+  /** Adds a running server with no data to a chain. */
   join(chain: ChainId, server: ServerId): void {
     this.#waiting.set(chain, [...(this.#waiting.get(chain) ?? []), server])
     this.#next(chain)
@@ -70,7 +71,7 @@ export class ChainManager {
 
   #onReport(chain: ChainId, report: ReplicaReport): void {
     const config = this.configs.get(chain)
-    // It speaks of another epoch, so it is void (trap 14)
+    // Ignore a report about another epoch (trap 14).
     if (config === undefined || report.epoch !== config.epoch) return
     const { server, incarnation } = report
     if (report.state === 'synced' && config.joining?.server === server) {

@@ -23,16 +23,16 @@ export const putOf = (bytes: number): WriteCommand & { type: 'put' } => ({
   condition: null,
 })
 
-/** After a failure a client waits this long before it looks at the map again. */
+/** After a failure, a client waits this long before it reads the chain map again. */
 const RETRY_US = 5000
 
-/** Sends one request. `done` gets null where nobody could answer it. */
+/** Sends one request. `done` receives null if no server could answer. */
 export type Send = (done: Done) => void
 
 type OnDone = (outcome: Outcome & Omit<Answer, 'request'>) => void
 
 /**
- * Sends a request, and repeats it until it succeeds. `onDone` hears how long all of that took.
+ * Sends a request, and retries until it succeeds. `onDone` receives the total latency.
  *
  * @param untilUs - no request begins after this time.
  */
@@ -60,13 +60,13 @@ export type Readers = 'tail' | 'any'
 interface ReadOptions {
   readonly outstanding: number
   readonly readers: Readers
-  /** Rest between an answer and the next read. */
+  /** Pause between a reply and the next read. */
   readonly thinkUs?: number
-  /** Chooses another server than usual. */
+  /** Overrides the choice of the server to read from. */
   readonly pick?: (config: ChainConfig) => ServerId | null
 }
 
-/** Keeps this many reads on their way, from now on and for ever. The meter counts dirty ones apart, too. */
+/** Keeps a fixed number of reads in flight from now on. The meter also counts dirty reads separately. */
 export function closedReads(world: PaperWorld, meter: Meter, options: ReadOptions): void {
   const { outstanding, readers, thinkUs = 0 } = options
   const rng = world.rng.fork(`reads ${CHAIN} ${readers}`)
@@ -94,7 +94,7 @@ export function closedReads(world: PaperWorld, meter: Meter, options: ReadOption
   for (let i = 0; i < outstanding; i++) again()
 }
 
-/** Clients that share a process also share their knowledge of broken connections. */
+/** Chooses the server for a read. Clients in the same process share one list of broken connections. */
 function readTarget(
   config: ChainConfig,
   readers: Readers,
@@ -111,7 +111,7 @@ function readTarget(
 const incarnationOf = (config: ChainConfig, server: ServerId): string =>
   `${server} ${memberOf(config, server)?.incarnation}`
 
-/** Sends one write to the head, until it succeeds. */
+/** Sends one write to the head, and retries until it succeeds. */
 export function writeOnce(world: PaperWorld, command: WriteCommand, onDone: OnDone): void {
   const send: Send = (done) => {
     const config = world.manager.map.get(CHAIN)
@@ -122,7 +122,7 @@ export function writeOnce(world: PaperWorld, command: WriteCommand, onDone: OnDo
   untilDone(world.scheduler, send, onDone)
 }
 
-/** Keeps this many writes of one object on their way. */
+/** Keeps a fixed number of writes to one object in flight. */
 export function closedWrites(
   world: PaperWorld,
   meter: Meter,
@@ -162,7 +162,7 @@ export function openWrites(world: PaperWorld, meter: Meter, options: OpenWrites)
   next()
 }
 
-/** Sends one test-and-set at a time. Each names the version that the one before has made (CRAQ §4.1). */
+/** Sends one test-and-set at a time. Each expects the version that the previous one wrote (CRAQ §4.1). */
 export function testAndSets(world: PaperWorld, meter: Meter, bytes: number): void {
   const again = (command: WriteCommand) =>
     writeOnce(world, command, (outcome) => {
@@ -179,7 +179,7 @@ export interface Service {
   readonly update: Send
 }
 
-/** Clients that send one request after the other without a rest, until the meter stops. */
+/** Starts clients that each send requests back to back, until the meter stops. */
 export function closedMix(
   { scheduler, rng }: { readonly scheduler: Scheduler; readonly rng: Rng },
   service: Service,

@@ -1,7 +1,7 @@
 /**
- * Prices of events in the papers' figures, in microseconds. Every figure names the costs that it was made
- * with; the two sets are below. The receiver of a message pays CPU time, which covers the messages that it
- * sends one at a time. The sender's network card pays for bytes, one message after the other.
+ * The costs of events in the papers' figures, in microseconds. Every figure names the set of costs that it
+ * uses; the two sets are below. The receiver of a message pays CPU time, which includes sending the messages
+ * that it causes. The sender's network card is busy for the bytes of one message after the other.
  */
 export interface Costs extends MeasuredCosts {
   /** Description for the conditions of a figure. */
@@ -10,16 +10,18 @@ export interface Costs extends MeasuredCosts {
   readonly messageUs: number
   /** CPU time for each byte of a value, wherever one is received. */
   readonly byteUs: number
-  /** The latency varies evenly by this share of itself in both directions. */
+  /** The latency varies uniformly by this fraction, up and down. */
   readonly jitter: number
   /** Size of a message without its values. */
   readonly headerBytes: number
-  /** A replica handles at most this many events before it sends what they caused. 1: it batches nothing. */
+  /**
+   * A replica handles at most this many events before it sends the resulting messages. 1 means no batching.
+   */
   readonly eventsPerIteration: number
   /**
-   * `shared`: one query of a replica stands for all reads that wait for it, as in our protocol. `each`:
-   * every read pays for a query of its own, as in the paper's implementation. The protocol is the same;
-   * only the price differs.
+   * `shared`: one version query serves all reads that wait at a replica, as in our protocol. `each`: every
+   * read pays for its own query, as in the paper's implementation. The protocol is the same; only the cost
+   * differs.
    */
   readonly queries: 'shared' | 'each'
 }
@@ -38,7 +40,7 @@ interface MeasuredCosts {
   readonly queryUs: number
   /** CPU time of the asking replica to receive that answer. */
   readonly askUs: number
-  /** Time of one sync of the disk, however much it covers. 0: entries are in memory only. */
+  /** Time of one disk sync, whatever its size. 0 means that entries are kept in memory only. */
   readonly syncUs: number
   /** One-way latency between two machines of one site, without the time on the card. */
   readonly latencyUs: number
@@ -136,20 +138,20 @@ export function measuredCosts(measured: MeasuredNumbers): Costs {
   }
 }
 
-/** Time that a server spends on a read of this size, on the busier of its parts. */
+/** Time that a server spends on a read of this size, in its CPU or its network card, whichever is slower. */
 export const readTimeUs = (costs: Costs, bytes: number): number =>
   Math.max(costs.readUs, (costs.headerBytes + bytes) / costs.bytesPerUs)
 
 /**
- * How many times faster these machines read than the paper's. Runs are that much shorter, and loads that much
- * higher, so that the same shares show.
+ * How many times faster these machines read than the paper's. Runs are shortened and loads are raised by this
+ * factor, so that the figures show the same proportions.
  */
 export function pace(costs: Costs): number {
   const times = readTimeUs(emulabCosts, 500) / readTimeUs(costs, 500)
   return Math.abs(times - 1) < 0.05 ? 1 : times
 }
 
-/** Makes everything take this many times as long. The figure has the same shape from fewer events. */
+/** Slows every cost down by a factor. The figure keeps its shape, but needs fewer simulated events. */
 export function slowed(costs: Costs, times: number): Costs {
   const longer = Object.entries(costs).map(([name, value]) => [
     name,

@@ -16,7 +16,7 @@ const PAPERS = {
 export type Points = readonly (readonly [number, number])[]
 
 interface Drawn extends Omit<Figure, 'source' | 'how' | 'series'> {
-  /** Absent `paper`: it gives no numbers. */
+  /** The lines of the figure. `paper` is absent if the paper gives no numbers. */
   readonly series: readonly { readonly name: string; readonly ours: Points; readonly paper?: Points }[]
 }
 
@@ -36,7 +36,7 @@ export function points(options: FigureOptions, all: readonly number[]): readonly
   return all.filter((_, i) => i === 0 || i === all.length - 1 || i === Math.floor(all.length / 2))
 }
 
-/** The paper's rates. For faster machines they are raised accordingly, and rounded to two digits. */
+/** Scales the paper's rates up for faster machines, and rounds them to two digits. */
 export function pacedRates(options: FigureOptions, rates: readonly number[]): readonly number[] {
   const times = pace(options.costs)
   return points(options, rates).map((rate) => (times === 1 ? rate : Number((rate * times).toPrecision(2))))

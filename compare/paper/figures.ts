@@ -16,7 +16,7 @@ import type { FigureOptions } from './figure.ts'
 
 type Make = (options: FigureOptions) => Figure | readonly Figure[]
 
-/** Figures by id. `cr-4` and `craq-13` make several, whose ids begin with it. */
+/** Figures by id. `cr-4` and `craq-13` each produce several figures, whose ids have that prefix. */
 const FIGURES: Readonly<Record<string, Make>> = {
   'craq-4': craq4,
   'craq-5': craq5,
@@ -75,9 +75,9 @@ export function* paperFigures(options: PaperFiguresOptions = {}): Generator<Figu
 const MEASURED_FIGURES = ['craq-4', 'craq-5', 'craq-6', 'craq-8', 'craq-9']
 
 /**
- * Makes figures of the CRAQ paper as this machine would draw them: the same simulations with costs that a
- * comparison has measured, and without the paper's points, which come from other machines. There are none
- * where `results` does not say what a read costs.
+ * Simulates the figures of the CRAQ paper with the costs that a comparison has measured on this machine. The
+ * paper's own points are left out, because they come from other machines. Yields nothing if `results` lacks
+ * the cost of a read.
  */
 export function* measuredFigures(results: Results, quick: boolean): Generator<Figure> {
   const numbers = measuredNumbers(results)

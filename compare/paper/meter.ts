@@ -1,16 +1,16 @@
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
 
-/** The end of a request: when it came, and how long the client had waited. */
+/** A completed request: when the reply arrived, and how long the client waited for it. */
 export interface Outcome {
   readonly atUs: number
   readonly tookUs: number
 }
 
 interface Span {
-  /** What clients see in this time from now on does not count. Default: 0. */
+  /** Warm-up time from now on, in which completions are not counted. Default: 0. */
   readonly warmUpUs?: number
   readonly measureUs: number
-  /** Completions are also counted in pieces of this length. */
+  /** Completions are also counted in time buckets of this length. */
   readonly pieceUs?: number
 }
 
@@ -62,12 +62,12 @@ export class Meter {
     return quantile(this.#seen.get(kind) ?? [], share) / 1000
   }
 
-  /** Number of completions in each piece of the span, also in empty ones. */
+  /** Number of completions in each time bucket of the span, including empty buckets. */
   timeline(kind: string): readonly number[] {
     return this.#pieces(kind).map((piece) => piece.length)
   }
 
-  /** Latency in each piece of the span; null where there were no completions. */
+  /** Latency in each time bucket of the span, or null for a bucket without completions. */
   timelineMs(kind: string, share: number): readonly (number | null)[] {
     return this.#pieces(kind).map((piece) => (piece.length === 0 ? null : quantile(piece, share) / 1000))
   }

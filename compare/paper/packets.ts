@@ -12,7 +12,7 @@ export const LISTENER = 'store'
 export interface Packet {
   readonly chain: ChainId
   readonly event: ReplicaEvent
-  /** Number of version queries or version replies that are paid for. */
+  /** Number of version queries or version replies whose cost this packet carries. */
   readonly weight: number
 }
 

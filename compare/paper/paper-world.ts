@@ -1,6 +1,6 @@
 /**
- * The simulator's world with a price for each message. The papers' figures are drawn from it. It has no
- * coordinators: each figure says itself how its chains are formed and changed.
+ * A simulated world in which each message has a cost. The papers' figures are measured in it. It has no
+ * coordinators: the code of each figure forms and changes its chains.
  */
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -26,8 +26,8 @@ interface PaperWorldOptions {
    */
   readonly clientTimeoutUs?: number
   /**
-   * Interval of the replicas' ticks. Null: ticks come only for a while after each change of a chain, which is
-   * enough where nothing is lost but servers.
+   * Interval of the replicas' ticks. If null, replicas tick only for a while after each change of a chain.
+   * That is enough if servers fail but no messages are lost.
    */
   readonly tickUs?: number | null
 }
@@ -38,11 +38,11 @@ interface Destination {
   readonly chain: ChainId
 }
 
-/** Hears the end of a request. The answer is null where the server has died. */
+/** Called when a request completes. The answer is null if the server has died. */
 export type Done = (answer: Omit<Answer, 'request'> | null) => void
 
 const STRONG: ReadOptions = { consistency: { type: 'strong' }, atLeast: asSeq(0) }
-/** Reads what the replica knows, committed or not. */
+/** Options for an eventually consistent read, which may return an uncommitted version. */
 export const WEAK: ReadOptions = { consistency: { type: 'eventual' }, atLeast: asSeq(0) }
 
 export class PaperWorld extends World {
@@ -52,7 +52,10 @@ export class PaperWorld extends World {
   readonly manager = new ChainManager(this)
   readonly #clientTimeoutUs: number
   readonly #pending = new Map<RequestId, Destination & { readonly done: Done }>()
-  /** Readers and writers are on two machines, so that no read waits for the card behind a large value. */
+  /**
+   * Readers and writers run on separate machines, so that a read never queues behind a large write in the
+   * network card.
+   */
   readonly #readers = this.#client('readers')
   readonly #writers = this.#client('writers')
   #requests = 0
@@ -97,7 +100,9 @@ export class PaperWorld extends World {
     for (const [request, pending] of this.#pending) if (pending.server === server) this.#giveUpLater(request)
   }
 
-  /** Clients have heard that a chain has changed, and give up their requests to its dead members. */
+  /**
+   * Makes the clients abandon their requests to dead members, once they know the chain's new configuration.
+   */
   giveUpOnTheDead(chain: ChainId): void {
     for (const [request, pending] of this.#pending)
       if (pending.chain === chain && !this.process(pending.server)?.alive) this.#end(request, null)

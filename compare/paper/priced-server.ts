@@ -15,12 +15,14 @@ import { type Answer, LISTENER, type Packet } from './packets.ts'
 interface Surroundings {
   readonly network: Network
   readonly costs: Costs
-  /** Null: the server does not tick by itself. */
+  /** Interval of the ticks, or null if the server does not tick by itself. */
   readonly tickUs: number | null
   readonly manager: { hear(chain: ChainId, report: ReplicaReport): void }
 }
 
-/** The replicas of a server share its processor and its network card, which `pricesOf` keeps busy. */
+/**
+ * The replicas of a server share its CPU and its network card. `pricesOf` gives each message's cost for both.
+ */
 export class PricedServer {
   readonly id: ServerId
   readonly process: SimProcess
@@ -35,7 +37,7 @@ export class PricedServer {
     this.start()
   }
 
-  /** Begins an incarnation with an empty disk. Its number is the incarnation. */
+  /** Starts a new incarnation of the server, with an empty disk. */
   start(): void {
     const { process } = this
     const { network, tickUs } = this.world
@@ -52,12 +54,14 @@ export class PricedServer {
     })
   }
 
-  /** Gives a replica an event that is no message. It waits for earlier work, and has no price. */
+  /**
+   * Delivers an event other than a message to a replica. The event waits for earlier work, and costs nothing.
+   */
   tell(chain: ChainId, event: ReplicaEvent): void {
     this.process.run(() => this.hosted(chain).take({ chain, event, weight: 1 }, this.id))
   }
 
-  /** The replica of a chain. It is made where there is none. */
+  /** Returns this server's replica of a chain, and creates it if necessary. */
   hosted(chain: ChainId): PricedReplica {
     const hosted = this.#hosted.get(chain) ?? new PricedReplica(chain, this)
     if (hosted.up) return hosted
@@ -75,7 +79,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
   readonly #clients = new Map<RequestId, string>()
   /** The packet that is being handled. */
   #packet: Packet | null = null
-  /** Messages that leave when the iteration ends. */
+  /** Messages to send at the end of the iteration. */
   readonly #outgoing: { readonly to: string; readonly payload: Packet | Answer }[] = []
   #eventsInIteration = 0
   #isGathering = false
@@ -102,7 +106,10 @@ class PricedReplica extends BareReplica<MemoryStore> {
     else if (!this.#isGathering) this.#nextIteration()
   }
 
-  /** Ends the iteration, if it had events. The next one has the events that wait now, and no later ones. */
+  /**
+   * Ends the current iteration, if it had events. The next iteration takes only the events that are queued
+   * now.
+   */
   #nextIteration(): void {
     this.#isGathering = this.#eventsInIteration > 0
     if (!this.#isGathering) return
@@ -127,7 +134,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
     const onSynced = () => {
       this.#isSyncing = false
       this.log.onSynced(upTo)
-      this.log.dropBefore(upTo + 1) // no incarnation reads the log of an earlier one
+      this.log.dropBefore(upTo + 1) // safe: a restarted server never reads its old log
       if (world.costs.syncUs === 0) this.handle(durable)
       else this.#server.tell(this.#chain, durable)
     }

@@ -1,7 +1,4 @@
-/**
- * Bars with their names above and their values beside them, and a whisker from the least to the greatest
- * round.
- */
+/** Draws a bar chart. Each bar has a name, a value, and a whisker from the lowest to the highest round. */
 import { clip, escapeHtml } from '../../sim/checker/explain/text.ts'
 import type { Spread } from '../statistics.ts'
 import type { Look } from './palette.ts'
@@ -12,7 +9,7 @@ export interface Bar {
   readonly look: Look
   readonly value: Spread
   readonly isOurs?: boolean
-  /** Pale: promises less. */
+  /** True for reads that may be stale. Their bar is drawn pale. */
   readonly isStale?: boolean
 }
 

@@ -9,7 +9,7 @@ import type { Axis, LineChart, Series } from './line-chart.ts'
 import { lookNumber, lookOf } from './palette.ts'
 import { writesBeside } from './stalls.ts'
 
-/** Numbers on an axis: short. */
+/** Formats a rate briefly, for an axis label. */
 function axisRate(value: number): string {
   if (value >= 1e6) return `${trim(value / 1e6)}M`
   return value >= 1000 ? `${trim(value / 1000)}k` : trim(value)
@@ -35,7 +35,7 @@ export function contestBars(contest: Contest): BarChart {
   }
 }
 
-/** One series for each system and way to read, among the points given. */
+/** Groups the points into one series for each system and read mode. */
 function seriesOf(
   results: Results,
   points: readonly Point[],
@@ -61,7 +61,7 @@ function seriesOf(
 
 export function ratioChart(results: Results): LineChart {
   const points = pointsOf(results, 'read-ratio')
-  // Writes alone are measured once for all ways to read: the first way's last point serves them all.
+  // The write-only load is measured only once per system. Copy that point into the series of each read mode.
   const shared = points.flatMap((point) => {
     if (readShare(point.workload) > 0) return [point]
     const ways = new Set(points.filter(({ system }) => system === point.system).map(({ variant }) => variant))
@@ -100,7 +100,7 @@ export function sweepChart(results: Results, sweep: Sweep): LineChart {
   }
 }
 
-/** Draws the rates, and the line that perfect scaling of our own single replica would give. */
+/** Draws the rates, and the line of perfectly linear scaling from one Catenary replica. */
 export function scalingChart(results: Results): LineChart {
   const chart = sweepChart(results, { experiment: 'read-scaling', workload: 'reads', name: 'replicas' })
   const ours = chart.series.find(({ isOurs }) => isOurs)?.points
@@ -114,7 +114,7 @@ export function scalingChart(results: Results): LineChart {
   return { ...chart, series: [...chart.series, ...withWrites], ideal: { name: 'perfect scaling', points } }
 }
 
-/** `1 kB`, not `1.00 kB`. */
+/** Formats a size without trailing zeros: `1 kB`, not `1.00 kB`. */
 const axisBytes = (bytes: number) => bytesText(bytes).replace(/\.0+(?= )/, '')
 
 export function sizeChart(results: Results, workload: 'reads' | 'writes'): LineChart {
@@ -127,13 +127,13 @@ export function sizeChart(results: Results, workload: 'reads' | 'writes'): LineC
   }
 }
 
-/** A way to read that another experiment has measured at one value only is not drawn. */
+/** Drops series that have a single point, which comes from another experiment, unless no series has more. */
 function withoutStrays(series: Series[]): Series[] {
   const isLine = ({ points }: Series) => points.length > 1
   return series.some(isLine) ? series.filter(isLine) : series
 }
 
-/** Answers in a second over the time of a failure: reads, and the writes beside them. */
+/** Draws the throughput of reads and of concurrent writes over time, during a failure. */
 export function failureChart(results: Results, reads: Point): LineChart {
   const title = titleOf(results, reads)
   const writes = writesBeside(results, reads)
@@ -160,7 +160,7 @@ function timelineOf({ runs: [run] }: Point, shape: Omit<Series, 'points' | 'mark
   return [{ ...shape, points, marks: false }]
 }
 
-/** A paper's figure: ours drawn through, the paper's own numbers dashed. */
+/** Draws a paper's figure, with solid lines for our results and dashed lines for the paper's. */
 export function paperChart(figure: Figure): LineChart {
   return {
     about: `${figure.title}, ${figure.source}`,

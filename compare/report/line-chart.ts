@@ -1,4 +1,4 @@
-/** Lines that carry their names, drawn as SVG: in the report, and as files. */
+/** Draws a line chart with labelled lines as SVG, for the report and as a file. */
 import { clip, escapeHtml } from '../../sim/checker/explain/text.ts'
 import type { Look, Mark } from './palette.ts'
 import { type Scale, type ScaleKind, scaleOf } from './scale.ts'
@@ -16,7 +16,7 @@ export interface Series {
   readonly look: Look
   readonly points: readonly ChartPoint[]
   readonly isOurs?: boolean
-  /** Dashed. */
+  /** True for reads that may be stale. Their line is dashed. */
   readonly isStale?: boolean
   readonly marks?: boolean
   readonly area?: boolean
@@ -26,7 +26,7 @@ export interface Axis {
   readonly name: string
   readonly kind: ScaleKind
   readonly text: (value: number) => string
-  /** Steps: from the greatest to the least. */
+  /** For a `steps` axis: order the values from the greatest to the least. */
   readonly isReversed?: boolean
 }
 
@@ -38,16 +38,16 @@ export interface LineChart {
   readonly series: readonly Series[]
   /** A line to compare with, without marks. */
   readonly ideal?: { readonly name: string; readonly points: readonly ChartPoint[] }
-  /** Moments. */
+  /** Events to mark with a labelled vertical line. */
   readonly events?: readonly { readonly x: number; readonly text: string }[]
-  /** `below`: where lines end at one point, their ends cannot carry names. */
+  /** Where the names of the lines go. Use `below` if the lines end at the same point. */
   readonly names?: 'beside' | 'below'
 }
 
 const LINE = 15
 /** The width of a column of names under a chart. */
 const COLUMN = 310
-/** Below it there is no room for names beside the lines; they stand under the chart. */
+/** In a chart narrower than this, the names go under the chart and not beside the lines. */
 const NARROW = 480
 
 export function lineChart(chart: LineChart, size: Size): string {
@@ -133,7 +133,7 @@ function events({ events: all = [] }: LineChart, { x }: Scales, box: Box): strin
   return within
     .map(({ x: at, text }, i) => {
       const pixel = x.at(at)
-      // Two names beside each other would meet: their heights alternate.
+      // Alternate the heights of the labels, so that neighbouring labels do not overlap.
       return `<path class="event" d="M${n(pixel)} ${box.top - 30 + (i % 2) * 14}V${n(box.bottom)}"/><text class="event-text" x="${n(pixel + 4)}" y="${box.top - 22 + (i % 2) * 14}">${escapeHtml(text)}</text>`
     })
     .join('')
@@ -200,7 +200,7 @@ function markAt(mark: Mark, x: number, y: number, r = 4): string {
   }
 }
 
-/** Names at the ends of their lines, moved apart where they would meet. */
+/** Draws the names at the ends of their lines, and moves overlapping names apart. */
 function endNames(drawn: readonly Series[], chart: LineChart, { x, y }: Scales, box: Box): string {
   const wanted = drawn.map((series) => {
     const end = chart.x.isReversed
@@ -222,7 +222,7 @@ function endNames(drawn: readonly Series[], chart: LineChart, { x, y }: Scales, 
     .join('')
 }
 
-/** Positions at least so far apart, each near where it wants to be. */
+/** Moves positions apart to a minimum distance, and keeps each as near to its original place as possible. */
 export function spread(
   wanted: readonly number[],
   { least, top, bottom }: { least: number; top: number; bottom: number },

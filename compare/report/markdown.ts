@@ -1,4 +1,4 @@
-/** A comparison as COMPARISON.md: tables and pictures. What the numbers mean is for people to write. */
+/** Renders a comparison as COMPARISON.md, with tables and pictures. It does not interpret the numbers. */
 
 import { latencyText, rateText } from '../../runtime/number-text.ts'
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
@@ -35,7 +35,7 @@ import { STYLE } from './style.ts'
 import { FIRST_MINUTE_HEAD, FIRST_MINUTE_LEAD, firstMinuteRows, WARM_UP_HEAD, warmUpRows } from './warmth.ts'
 
 interface ComparisonFile {
-  /** The path from the documents' folder. */
+  /** The file's path, relative to the documentation folder. */
   readonly path: string
   readonly text: string
 }
@@ -57,7 +57,7 @@ export function comparisonFiles(results: Results): ComparisonFile[] {
   ]
 }
 
-/** A page that shows it as an image gives it no styles: it brings its own. */
+/** Embeds the styles in an SVG, because a page's styles do not apply to an SVG that it shows as an image. */
 function standalone(svg: string): string {
   return svg.replace('>', `><style>${STYLE}</style>`)
 }

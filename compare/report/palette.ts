@@ -1,10 +1,11 @@
 /**
- * One colour and one mark for each system, the same in every chart. The colours are of the Okabe-Ito family
- * and never the only sign: marks differ, stale reads are dashed, and lines carry their names.
+ * The colour and the marker of a system, which are the same in every chart. The colours come from the
+ * Okabe-Ito palette. Colour is never the only cue: markers differ, stale reads are dashed, and lines are
+ * labelled.
  */
 
 export interface Look {
-  /** A class of style.ts that sets `--c`. */
+  /** A CSS class from style.ts, which sets the colour variable `--c`. */
   readonly className: string
   readonly mark: Mark
 }
@@ -27,7 +28,7 @@ export function lookOf(system: string): Look {
   return LOOKS.find(([prefix]) => system.startsWith(prefix))?.[1] ?? OTHER
 }
 
-/** Chooses the look of a line that stands for no system. */
+/** Chooses the look of a line that does not belong to a system. */
 export function lookNumber(index: number): Look {
   return LOOKS[index % LOOKS.length]?.[1] ?? OTHER
 }

@@ -13,7 +13,9 @@ interface ScaleOptions {
   readonly from: number
   readonly to: number
   readonly ticksMax: number
-  /** Linear: whether the axis begins at zero and ends at a tick; else it ends where the values do. */
+  /**
+   * For a linear scale. If true, the axis runs from zero to a tick. Otherwise it ends where the values end.
+   */
   readonly zero?: boolean
 }
 

@@ -1,4 +1,4 @@
-/** How long a system gave next to no answers after one of its processes was killed. */
+/** Computes how long a system stalled after one of its processes was killed. */
 import { latencyText } from '../../runtime/number-text.ts'
 import type { Point, Results } from '../results.ts'
 import { medianOf } from '../statistics.ts'
@@ -7,7 +7,7 @@ import { WRITES_MEANWHILE } from '../workloads.ts'
 
 /** A system stalls while it gives fewer answers than this share of the usual number. */
 const STALL_SHARE = 0.05
-/** A shorter stall can be chance: a bucket is a tenth of a second. */
+/** Shorter stalls are ignored as noise, because a time bucket is 100 ms long. */
 const STALL_MS_MIN = 250
 
 export const STALL_LEAD =
@@ -22,7 +22,7 @@ export const stallRows = (results: Results): string[][] =>
     stallText(writesBeside(results, reads)),
   ])
 
-/** Lists each failure once, by the point of its reads. */
+/** Returns one point for each failure: the point that measured the reads. */
 export function failurePoints(results: Results): Point[] {
   return pointsOf(results, 'failure').filter(
     (point) => !point.workload.name.endsWith(WRITES_MEANWHILE) && stallMs(point) !== null,

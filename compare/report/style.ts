@@ -1,4 +1,4 @@
-/** The styles that each picture carries, on one line. They follow the reader's choice of light or dark. */
+/** The CSS that each picture embeds, on one line. It follows the reader's light or dark theme. */
 export const STYLE = `
 :root {
   --ink: #18212b; --dim: #5a6672; --line: #dfe3e8; --card: #ffffff; --bad: #b3270b;

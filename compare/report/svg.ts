@@ -1,6 +1,6 @@
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 
-/** The width of a letter, about. */
+/** The approximate width of one character. */
 export const CHARACTER = 6.9
 
 export interface Size {
@@ -8,7 +8,7 @@ export interface Size {
   readonly height: number
 }
 
-/** A coordinate in a drawing: tenths are enough. */
+/** Formats a coordinate with one decimal, which is precise enough. */
 export const n = (value: number) => String(Math.round(value * 10) / 10)
 
 /** @param about - describes the drawing for readers who cannot see it. */

@@ -6,7 +6,7 @@ import { nameOf, pointsOf } from '../summary.ts'
 
 export const WARM_UP_HEAD = ['', 'operation', 'warmed for', 'CPU at first', 'CPU at last', 'measured for']
 
-/** Lists the first round of the headline, without the operations that come alone. */
+/** Lists the warm-ups of the headline's first round, except for loads with only one operation in flight. */
 export const warmUpRows = (results: Results): string[][] =>
   pointsOf(results, 'headline').flatMap((point) => {
     const { system, workload, loop, runs } = point

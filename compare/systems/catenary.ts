@@ -1,4 +1,7 @@
-/** The store itself, with each of its protocols and options: the same logs, disks and client. */
+/**
+ * Catenary as a system to compare, once for each protocol and option. All use the same logs, disks and
+ * client.
+ */
 
 import type { Durability } from '../../protocol/cluster.ts'
 import { PROTOCOLS, REPLICATIONS, type Replication } from '../../protocol/replication.ts'
@@ -31,11 +34,11 @@ const strong = (name: string, reads: Way['reads']): Way => ({
 })
 const stale = (name: string): Way => ({ name, reads: 'spread', consistency: 'eventual', level: 'stale' })
 
-/** The store as it is started: with one of its protocols, or CRAQ with an option that is off by default. */
+/** A configuration of Catenary: one of its protocols, or CRAQ with an option that is off by default. */
 interface Flavour {
   readonly title: string
   readonly says: string
-  /** How it is read. Where only one way is measured, it is the first. */
+  /** The read modes. An experiment that measures only one mode uses the first. */
   readonly ways: readonly Way[]
   /** Default: craq. */
   readonly protocol?: Replication
@@ -45,7 +48,7 @@ interface Flavour {
 
 const CRAQ_WAYS = [strong('any replica', 'spread'), stale('any replica, eventual')]
 
-/** Titles and ways of reading that say more than a protocol's declaration does. */
+/** Titles and read modes that override the defaults from a protocol's declaration. */
 const DETAILS: Partial<Record<Replication, Partial<Flavour>>> = {
   craq: { title: 'Catenary, CRAQ', ways: CRAQ_WAYS },
   chain: { title: 'Catenary, chain replication' },
@@ -169,7 +172,7 @@ async function redisTarget(cluster: LocalCluster): Promise<TargetSpec> {
 
 function running(cluster: LocalCluster, broker: Broker | null): Omit<RunningSystem, 'record' | 'variants'> {
   let quota: CpuQuota | null = null
-  /** Parts are those of the first chain; with several, servers play all of them. */
+  /** Returns the server's role in the first chain. With several chains, a server has several roles. */
   const partOf = async (name: string) => {
     if (!cluster.servers.some((server) => server.name === name)) return 'coordinator'
     const status = await cluster.serverStatus(name)
@@ -198,7 +201,7 @@ function running(cluster: LocalCluster, broker: Broker | null): Omit<RunningSyst
     kill: (name) => cluster.process(name).kill(),
     restart: async (name) => cluster.process(name).start(),
     async stop() {
-      quota?.close() // under it a server would take long to end
+      quota?.close() // a server would take long to exit under the CPU quota
       await cluster.kill().catch(() => {})
       await broker?.group.end()
     },

@@ -1,4 +1,6 @@
-/** Our own coordinators beside Apache ZooKeeper: the same protocol, client and load. */
+/**
+ * Our coordinators as a system to compare with Apache ZooKeeper, using the same protocol, client and load.
+ */
 import { packageVersion } from '../../runtime/package-version.ts'
 import { layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
 import type { RunningSystem, System } from '../system.ts'

@@ -1,20 +1,20 @@
 /**
- * etcd: three members, Raft; linearizable reads through ReadIndex, and serializable ones from what a member
- * has.
+ * etcd with three Raft members. Linearizable reads use ReadIndex; serializable reads use a member's local
+ * state.
  */
 import type { SystemOptions } from '../system.ts'
 import { missingUnless, outputOf, type Version, versionOf, versionText } from './installed.ts'
 import { askJson } from './peer-process.ts'
 import { type PeerMember, peerSystem } from './peer-system.ts'
 
-/** The first version with JSON over HTTP under /v3, by which we ask who leads. */
+/** The first version with the JSON API under /v3, which we use to find the leader. */
 const OLDEST: Version = [3, 4, 0]
-/** A long comparison keeps every revision: the default of 2 GiB would end it. */
+/** etcd keeps every revision, so a long comparison would exceed the default storage quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
 const version = () => versionOf('etcd', ['--version'])
 
-/** etcd can do without syncs since 3.5. There is nothing in between: it syncs always, or never. */
+/** etcd can turn fsync off since version 3.5. It has no periodic mode: it syncs always or never. */
 const canSkipFsync = () => outputOf('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
 const clientUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[0]}`
@@ -49,7 +49,7 @@ export const etcd = peerSystem({
     '--initial-cluster-state=new',
     ...settings(options),
   ],
-  /** It knows a leader. */
+  /** A member is ready when it knows a leader. */
   async isReady(member) {
     const answer = await askJson(`${clientUrl(member)}/health`)
     return (answer as { health?: unknown } | null)?.health === 'true'

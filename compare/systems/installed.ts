@@ -4,7 +4,7 @@ import { PEERS_ADVICE, serverPath } from './peer-process.ts'
 
 export type Version = readonly [major: number, minor: number, patch: number]
 
-/** `0.0.0` where there is none. */
+/** Formats a version. Null becomes `0.0.0`. */
 export const versionText = (version: Version | null): string => (version ?? [0, 0, 0]).join('.')
 
 export function atLeast(version: Version, wanted: Version): boolean {
@@ -17,10 +17,7 @@ export function atLeast(version: Version, wanted: Version): boolean {
 
 const outputs = new Map<string, string>()
 
-/**
- * Returns what a program prints, or null where it is absent or fails. The answer is kept: what is installed
- * stays so.
- */
+/** Returns the output of a program, or null if it is missing or fails. The result is cached. */
 export function outputOf(program: string, args: readonly string[]): string | null {
   const PATH = serverPath()
   const commandLine = [PATH, program, ...args].join(' ')
@@ -33,7 +30,7 @@ export function outputOf(program: string, args: readonly string[]): string | nul
   return `${stdout}${stderr}`
 }
 
-/** The first `1.2.3` in what a program says about itself; null where there is none. */
+/** Returns the first version number, such as `1.2.3`, in a program's output, or null if there is none. */
 export function versionOf(program: string, args: readonly string[]): Version | null {
   return versionIn(outputOf(program, args) ?? '')
 }
@@ -43,7 +40,7 @@ export function versionIn(text: string): Version | null {
   return match === null ? null : [Number(match[1]), Number(match[2]), Number(match[3])]
 }
 
-/** `System.missing` for a program with a least version. */
+/** Implements `System.missing` for a program with a minimum version. */
 export function missingUnless(program: string, version: Version | null, wanted: Version): string | null {
   if (version === null) return `${program} is not installed: ${PEERS_ADVICE}`
   if (atLeast(version, wanted)) return null

@@ -12,9 +12,9 @@ import { type PeerMember, peerSystem } from './peer-system.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
-/** Direct gets. */
+/** The first version with direct gets. */
 const OLDEST: Version = [2, 9, 0]
-/** `sync_interval` can be set, to `always` too. */
+/** The first version in which `sync_interval` can be set, including to `always`. */
 const SYNC_ALWAYS: Version = [2, 10, 0]
 
 const DURABILITY = {
@@ -61,13 +61,13 @@ export const jetstream = peerSystem({
     await writeFile(configuration, lines.slice(0, all.length === 1 ? -1 : undefined).join('\n'))
     return ['nats-server', '--config', configuration]
   },
-  /** Its JetStream is up, and current with the others. */
+  /** A server is ready when its JetStream runs and has caught up with the other servers. */
   async isReady({ ports }) {
     const answer = await askJson(`http://127.0.0.1:${ports[2]}/healthz`)
     return (answer as { status?: unknown } | null)?.status === 'ok'
   },
   prepare: makeBucket,
-  /** A single server leads its stream, and does not say so. */
+  /** A single server is the leader of its stream, but does not report that. */
   async partOf({ name, ports }) {
     const status = (await askJson(
       `http://127.0.0.1:${ports[2]}/jsz?accounts=true&streams=true`,
@@ -94,8 +94,8 @@ export const jetstream = peerSystem({
 })
 
 /**
- * Makes the stream that a bucket is. Refused until the servers have found each other and a leader, so it is
- * asked for again.
+ * Creates the stream that backs the bucket. Retries, because the servers refuse until they have elected a
+ * leader.
  */
 async function makeBucket(members: readonly PeerMember[], options: SystemOptions): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)

@@ -11,7 +11,7 @@ export interface Broker {
 export const missingBroker = (): string | null =>
   missingUnless('nats-server', versionOf('nats-server', ['--version']), [2, 9, 0])
 
-/** Starts a NATS server that keeps nothing and only passes messages on. */
+/** Starts a NATS server that stores nothing and only forwards messages. */
 export async function startBroker(directory: string): Promise<Broker> {
   const broker = {
     id: 'broker',

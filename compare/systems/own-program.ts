@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-/** Sources run in tests alone, and Node cannot start them: then it is what the build made of them. */
+/** Only tests run this file as TypeScript. Node cannot start the sources, so tests use the files in dist/. */
 const BUILT = new URL(import.meta.url.endsWith('.ts') ? '../../dist/' : '../../', import.meta.url)
 
 /** A file of the built program: `builtFile('cli/main.js')`. */

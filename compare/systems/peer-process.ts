@@ -1,6 +1,5 @@
 /**
- * One server process of another project: started, waited for with a bound, heard when it fails, ended by its
- * pid.
+ * Manages one third-party server process: starts it, waits until it is ready, reports failures, and stops it.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -12,7 +11,7 @@ import { delimiter, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { textOf } from '../process-cpu.ts'
 
-/** Debian puts servers where not every user's PATH looks. */
+/** Debian installs servers in sbin folders, which are not in every user's PATH. */
 export const serverPath = (): string => [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
 export const PEERS_ADVICE = 'scripts/install-test-servers.sh --peers installs it'
 
@@ -26,16 +25,16 @@ export interface PeerCommand {
   /** A name in PATH, or a path. */
   readonly program: string
   readonly args: readonly string[]
-  /** The member's own folder: its data and its log (`<name>.log`). Made where it is missing. */
+  /** The member's folder, for its data and its log (`<name>.log`). It is created if it is missing. */
   readonly directory: string
   readonly env?: Readonly<Record<string, string>>
-  /** The ports that it needs. The error names them where one is taken. */
+  /** The ports that the server needs. If one is in use, the error message lists them. */
   readonly ports: readonly number[]
-  /** It may throw for "not yet". Default: it is ready at once. */
+  /** Checks whether the server is ready. An exception means "not yet". Default: ready at once. */
   readonly isReady?: () => Promise<boolean>
 }
 
-/** The processes that are killed when this one ends. */
+/** The child processes to kill when this process exits. */
 const living = new Set<ChildProcess>()
 process.once('exit', () => {
   for (const child of living) child.kill('SIGKILL')
@@ -57,7 +56,7 @@ export class PeerProcess {
     return this.command.name
   }
 
-  /** @throws where it is not running. */
+  /** @throws if the process is not running. */
   get pid(): number {
     const pid = this.#child?.pid
     if (pid === undefined || !this.running) throw new Error(`${this.name} is not running`)
@@ -73,7 +72,7 @@ export class PeerProcess {
   async launch(): Promise<void> {
     const { program, args, directory, env } = this.command
     await mkdir(directory, { recursive: true })
-    // A file, not a pipe: nobody reads along, so nothing can fill up.
+    // Log to a file. A pipe would fill up, because nothing reads it.
     const descriptor = openSync(this.#logFile, 'a')
     const child = spawn(program, args, {
       cwd: directory,
@@ -89,7 +88,7 @@ export class PeerProcess {
       child.once('error', () => resolve())
     })
     this.#exit.then(() => living.delete(child))
-    // A program that is not there says so only now.
+    // A missing program is reported only now, as an asynchronous error.
     await once(child, 'spawn').catch((error: NodeJS.ErrnoException) => {
       this.#spawnError = error
     })
@@ -98,7 +97,7 @@ export class PeerProcess {
   /**
    * Waits until the server is ready.
    *
-   * @throws where the process ends before, or the time is over: with its last words.
+   * @throws if the process exits first or the wait times out. The error includes the end of its log.
    */
   async ready(timeoutMs: number): Promise<void> {
     const endMs = performance.now() + timeoutMs
@@ -116,7 +115,7 @@ export class PeerProcess {
     }
   }
 
-  /** @throws where it has ended, saying why as well as can be told. */
+  /** @throws if the process has exited. The error gives the most likely reason. */
   assertRunning(): void {
     const { program, ports } = this.command
     if (this.#spawnError?.code === 'ENOENT')
@@ -129,19 +128,19 @@ export class PeerProcess {
     throw new Error(`${this.name}${PORT_TAKEN.test(said) ? taken : ` ended with ${how}`}${said}`)
   }
 
-  /** The end of its log, on lines of its own; empty where it said nothing. */
+  /** Returns the last lines of the server's log, or an empty string if it logged nothing. */
   lastWords(): string {
     const said = textOf(this.#logFile).slice(-LAST_WORDS_BYTES).trim()
     return said === '' ? '' : `\n${said}`
   }
 
-  /** SIGKILL; returns once it is gone. */
+  /** Sends SIGKILL, and waits until the process has exited. */
   async kill(): Promise<void> {
     if (this.running) this.#child?.kill('SIGKILL')
     await this.#exit
   }
 
-  /** SIGTERM, and soon SIGKILL: what it would still save, nobody will read. Never throws. */
+  /** Sends SIGTERM and, soon after, SIGKILL: the server's data is not needed any more. Never throws. */
   async end(): Promise<void> {
     if (this.running) {
       this.#child?.kill('SIGTERM')
@@ -151,10 +150,7 @@ export class PeerProcess {
   }
 }
 
-/**
- * Sends a text on a connection of its own, and returns what the server answers until it closes it or `enough`
- * holds.
- */
+/** Sends a text on a new connection. Collects the reply until the server closes or `enough` returns true. */
 export function ask(
   port: number,
   request: string,
@@ -175,7 +171,7 @@ export function ask(
   })
 }
 
-/** The body of an HTTP answer, as JSON. @throws where there is none in time. */
+/** Fetches a URL and parses the response as JSON. @throws if there is no response in time. */
 export async function askJson(url: string, body?: unknown): Promise<unknown> {
   const response = await fetch(url, {
     signal: AbortSignal.timeout(2000),

@@ -1,4 +1,4 @@
-/** A store of another project as a system of the comparison, from the few things that set it apart. */
+/** Builds a `System` for a third-party store from a short description of that store. */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../sim/local-cluster/free-ports.ts'
@@ -9,9 +9,9 @@ import { PeerGroup } from './process-group.ts'
 /** One server process, before it is started. */
 export interface PeerMember {
   readonly name: string
-  /** Its own folder, which is there. */
+  /** The member's folder, which already exists. */
   readonly directory: string
-  /** The first one is for clients. */
+  /** The member's ports. The first is for clients. */
   readonly ports: readonly number[]
 }
 
@@ -26,13 +26,13 @@ export interface Peer extends Omit<System, 'kind' | 'start'> {
     all: readonly PeerMember[],
     options: SystemOptions,
   ): readonly string[] | Promise<readonly string[]>
-  /** It may throw for "not yet". */
+  /** Checks whether a member is ready. An exception means "not yet". */
   isReady(member: PeerMember, all: readonly PeerMember[]): Promise<boolean>
-  /** Makes the store ready for a load, once all members are. */
+  /** Prepares the store for a load, after all members are ready. */
   prepare?(all: readonly PeerMember[], options: SystemOptions): Promise<void>
-  /** The part that a member plays now. It may throw where that cannot be told. */
+  /** Returns the current role of a member. May throw if the role is unknown. */
   partOf(member: PeerMember, all: readonly PeerMember[]): Promise<string>
-  /** How it was run. `title` is that of the system by default. */
+  /** Describes how the store was run, for the report. `title` defaults to the system's title. */
   describe(
     options: SystemOptions,
   ): Pick<SystemRecord, 'version' | 'durability' | 'flags' | 'client'> & { readonly title?: string }
@@ -69,9 +69,9 @@ export function peerSystem(peer: Peer): System {
 }
 
 /**
- * Starts the servers of a store, and nothing else of a comparison.
+ * Starts only the servers of a store, without the rest of a comparison.
  *
- * @throws where they do not come up in time, with the last words of one. Nothing is left running then.
+ * @throws if a server is not ready in time. The error has the end of its log. Nothing is left running.
  */
 export async function startMembers(
   peer: Pick<Peer, 'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'>,

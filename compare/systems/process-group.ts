@@ -1,4 +1,4 @@
-/** Several servers that are one store: all come up, or none is left running. */
+/** The server processes of one store. Either all of them start, or none is left running. */
 import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import { type PeerCommand, PeerProcess } from './peer-process.ts'
 
@@ -16,10 +16,10 @@ export class PeerGroup {
     return this.processes.filter((process) => process.running)
   }
 
-  /** @throws what the first that failed says; the others are ended then. */
+  /** @throws the error of the first process that fails. The other processes are then stopped. */
   async start(): Promise<void> {
     try {
-      // One by one: what is launched while another fails would be left running.
+      // Launch one at a time. A process that was launched while another failed would be left running.
       for (const process of this.processes) await process.launch()
       await Promise.all(this.processes.map((process) => process.ready(this.#readyMs)))
     } catch (error) {
@@ -32,7 +32,7 @@ export class PeerGroup {
     await this.#named(name).kill()
   }
 
-  /** @throws where it does not come up in time. */
+  /** @throws if the process is not ready in time. */
   async restart(name: string): Promise<void> {
     const process = this.#named(name)
     await process.kill()
@@ -40,7 +40,7 @@ export class PeerGroup {
     await process.ready(this.#readyMs)
   }
 
-  /** Ends the processes, and never throws. */
+  /** Stops the processes. Never throws. */
   async end(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.end()))
     this.#quota?.close()

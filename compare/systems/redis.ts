@@ -1,4 +1,4 @@
-/** Redis: one server, and one server with replicas whose writes wait for them (WAIT). */
+/** Redis in two setups: a single server, and a master whose writes wait for its replicas (WAIT). */
 import type { System, SystemOptions } from '../system.ts'
 import { missingUnless, versionOf, versionText } from './installed.ts'
 import { ask } from './peer-process.ts'
@@ -13,16 +13,16 @@ const DURABILITY = {
 const redisVersion = () => versionOf('redis-server', ['--version'])
 
 const settings = ({ durability }: SystemOptions): string[] => [
-  // No snapshots in between: they are neither durability nor part of what is compared.
+  // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
   '--save ',
   ...DURABILITY[durability].flags,
-  // A replica that asks gets its first copy at once, over the socket.
+  // A new replica gets its initial copy at once, directly over the socket.
   '--repl-diskless-sync yes',
   '--repl-diskless-sync-delay 0',
 ]
 
 type Shape = Pick<System, 'id' | 'title' | 'supports'> & {
-  /** The number of servers: the master, and those that each write waits for. */
+  /** The number of servers: the master, and the replicas that each write waits for. */
   readonly size: (options: SystemOptions) => number
 }
 
@@ -67,8 +67,8 @@ const redisSystem = ({ size, ...names }: Shape): System =>
         ],
       }
     },
-    // Reads are never behind the master. They may show a write that its replicas do not have, which a
-    // failover then takes back.
+    // Reads go to the master, so they are never stale. They may return a write that the replicas do not have
+    // yet, which a failover then loses.
     variants([endpoint = ''], options) {
       const wait = size(options) - 1
       const target = { kind: 'redis', endpoint, wait } as const
@@ -77,8 +77,8 @@ const redisSystem = ({ size, ...names }: Shape): System =>
   })
 
 /**
- * A single Redis is measured once, beside stores of three replicas, and takes no part where the
- * number of replicas varies.
+ * A single Redis server. It is measured once, beside the stores with three replicas, and is left out of
+ * experiments that vary the number of replicas.
  */
 export const redis = redisSystem({
   id: 'redis',

@@ -1,4 +1,4 @@
-/** Apache ZooKeeper: three members; reads from what a member has, or after a `sync`. */
+/** Apache ZooKeeper with three members. Reads use a member's local state, optionally after a `sync`. */
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import type { SystemOptions, Variant } from '../system.ts'
@@ -7,11 +7,13 @@ import { missingUnless, outputOf, versionIn, versionText } from './installed.ts'
 import { ask, PEERS_ADVICE } from './peer-process.ts'
 import { type Peer, peerSystem } from './peer-system.ts'
 
-/** Debian's packages `zookeeper` and `libslf4j-java`; the first names everything else that it needs. */
+/**
+ * From Debian's packages `zookeeper` and `libslf4j-java`. The first jar lists its other dependencies itself.
+ */
 const JAR = '/usr/share/java/zookeeper.jar'
 const LOGGER_JAR = '/usr/share/java/slf4j-simple.jar'
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
-/** Three virtual machines start on two cores that may be busy. */
+/** Generous, because three JVMs may have to start on two busy cores. */
 const READY_MS = 60_000
 
 interface JavaOptions {
@@ -19,7 +21,7 @@ interface JavaOptions {
   readonly tickMs: number
 }
 
-/** ZooKeeper keeps its last 500 writes in memory: of a megabyte each, they must fit. */
+/** ZooKeeper keeps its last 500 writes in memory. The heap must hold them even at one megabyte each. */
 const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
@@ -29,7 +31,7 @@ function missing(): string | null {
   return missingUnless('zookeeper', version(), [3, 5, 0])
 }
 
-/** The jar's own word. */
+/** Asks the jar for its version. */
 const version = () =>
   versionIn(outputOf('java', ['-cp', JAR, 'org.apache.zookeeper.version.VersionInfoMain']) ?? '')
 
@@ -47,7 +49,7 @@ const javaFlags = ({ heap }: JavaOptions, { durability }: SystemOptions): string
   `-Dzookeeper.forceSync=${durability === 'memory' ? 'no' : 'yes'}`,
 ]
 
-/** @param java - how its virtual machines run. Default: what the comparison measures with. */
+/** @param java - options for the JVMs. Default: those that the comparison uses. */
 export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
   id: 'zookeeper',
   title: 'Apache ZooKeeper',
@@ -109,7 +111,7 @@ export function zookeeperVariants(endpoints: readonly string[]): readonly Varian
 export const untilServing = (clientPort: number): Promise<string> =>
   until(`port ${clientPort} does not serve`, READY_MS, () => modeOf(clientPort))
 
-/** `leader`, `follower` or `standalone`; null while it does not serve. */
+/** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
 export async function modeOf(clientPort = 0): Promise<string | null> {
   const answer = await ask(clientPort, 'srvr', () => false)
   return /^Mode: (\w+)$/m.exec(answer)?.[1] ?? null

@@ -1,7 +1,7 @@
 /**
- * FNV-1a with 64 bits over the eight bytes of a whole number, least significant first, without its sign: what
- * YCSB scatters keys with. In halves of 32 bits, because it is computed for each operation and a BigInt would
- * cost more than the operation.
+ * The hash that YCSB uses to scatter keys: 64-bit FNV-1a over the eight bytes of an integer, least
+ * significant first, with the sign removed. It is computed in 32-bit halves, because it runs for each
+ * operation and a BigInt would cost more than the operation.
  */
 export interface Hash64 {
   high: number
@@ -14,7 +14,10 @@ const OFFSET_LOW = 0x84222325
 const PRIME_REST = 0x1b3
 const TWO_32 = 0x1_0000_0000
 
-/** @param value - a whole number from 0 to 2^53 - 1. @param into - takes the result, 0 to 2^63. */
+/**
+ * @param value - an integer from 0 to 2^53 - 1.
+ * @param into - receives the result, from 0 to 2^63.
+ */
 export function fnvHash64(value: number, into: Hash64): void {
   let high = OFFSET_HIGH
   let low = OFFSET_LOW

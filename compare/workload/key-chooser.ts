@@ -2,17 +2,17 @@ import type { KeyChooser } from '../load/task.ts'
 import { fnvHash64, type Hash64, remainder } from './fnv-hash.ts'
 import { type Rng, ZIPFIAN_CONSTANT, Zipfian } from './zipfian.ts'
 
-/** Draws the number of a record that is there. `recordCount`: how many are there now. */
+/** Draws the number of an existing record. `recordCount` is the current number of records. */
 export type DrawKey = (rng: Rng, recordCount: number) => number
 
 const below = (rng: Rng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
- * The draw of a workload. Numbers are those of insertion: 0 is the first record.
+ * Returns the function that draws the records of a workload. Records are numbered from 0 in insertion order.
  *
- * @param options.recordCount - at the beginning.
- * @param options.insertsExpected - zipfian draws go over the records that will be there, and again where one
- * is not there yet, so that inserts do not change which keys are popular (as YCSB does).
+ * @param options.recordCount - the initial number of records.
+ * @param options.insertsExpected - zipfian draws include these future records, and draw again if a record
+ * does not exist yet. So inserts do not change which keys are popular (as in YCSB).
  */
 export function drawKeys(
   chooser: KeyChooser,
@@ -24,7 +24,7 @@ export function drawKeys(
     case 'uniform':
       return below
     case 'zipfian': {
-      // YCSB's bounds are inclusive: there is one more than there are records.
+      // YCSB's bounds are inclusive, so it draws from one more item than there are records.
       const draw = scrambledZipfian(recordCount + insertsExpected + 1, chooser.constant)
       return (rng, count) => {
         let key = draw(rng)
@@ -48,16 +48,16 @@ export function drawKeys(
 }
 
 /**
- * YCSB draws from so many items, whatever the number of records, so that the hash of a draw tells the record:
- * popular records lie scattered.
+ * YCSB always draws from this many items, and hashes the item to get the record. This scatters the popular
+ * records.
  */
 export const SCRAMBLED_ITEMS = 10_000_000_000
-/** Sum for that many items and the usual constant, as YCSB has it. */
+/** The zeta sum for `SCRAMBLED_ITEMS` items and the default constant, copied from YCSB. */
 export const SCRAMBLED_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
 export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (rng: Rng) => number {
-  // From 0 to the item count inclusive, as YCSB says it: one more than the constant was computed for.
+  // As in YCSB, the upper bound is inclusive, so there is one more item than the zeta sum was computed for.
   const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZETA } : {}
   const zipfian = new Zipfian(SCRAMBLED_ITEMS + 1, { constant, ...known })
   const hash: Hash64 = { high: 0, low: 0 }

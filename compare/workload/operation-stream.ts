@@ -6,7 +6,7 @@ import type { Rng } from './zipfian.ts'
 
 /** Several values alternate, so that a store that notices equal values gains nothing. */
 const VALUES = 8
-/** Operations on records beyond so many are made anew each time: ten million would take gigabytes. */
+/** Operations are cached only for this many records. A cache for ten million would take gigabytes. */
 const KEPT_MAX = 1_000_000
 const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies OperationType[]
 const ROUNDING = 1e-9
@@ -14,8 +14,8 @@ const ROUNDING = 1e-9
 type KeptType = 'read' | 'update' | 'read-modify-write'
 
 /**
- * The operations of a workload, one after another. Same workload and rng, same operations. What is drawn
- * again is the same object: a load generator that makes nothing has nothing to collect.
+ * Generates the operations of a workload. The same workload and rng give the same operations. A repeated
+ * operation reuses the same object, so that the load generator creates no garbage.
  *
  * @example
  * const stream = new OperationStream(ycsb('A', { recordCount: 1000 }), new Rng(1))
@@ -27,7 +27,7 @@ export class OperationStream {
   readonly #draw: DrawKey
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly OperationType[]
-  /** The end of each type on the way from 0 to 1. */
+  /** The cumulative shares of the operation types, from 0 to 1. */
   readonly #bounds: readonly number[]
   readonly #kept: Readonly<Record<KeptType, (Operation | null)[]>>
   #nextInsert: number
@@ -48,8 +48,7 @@ export class OperationStream {
       throw new RangeError(`${workload.name}: the shares add up to ${sum}, not to 1`)
     this.#recordCount = recordCount
     this.#nextInsert = recordCount
-    // YCSB allows for twice the inserts that are to be expected, and its own files have as many operations as
-    // records.
+    // YCSB allows for twice the expected inserts. Its workload files have as many operations as records.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
     this.#draw = drawKeys(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))
@@ -86,7 +85,7 @@ export class OperationStream {
     return { type: 'insert', key: keyName(record), value: this.#value(record) }
   }
 
-  /** An insert of this stream was acknowledged: one record more may be drawn from now on. */
+  /** Call when an insert of this stream was acknowledged. From now on, one more record can be drawn. */
   inserted(): void {
     this.#recordCount++
   }

@@ -5,11 +5,11 @@
  */
 
 export interface Rng {
-  /** 0 to 1, without 1. */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   fraction(): number
 }
 
-/** YCSB's, and with it everybody's. */
+/** YCSB's default, which most benchmarks use. */
 export const ZIPFIAN_CONSTANT = 0.99
 
 /** The sum is made term by term up to this number of items. */
@@ -42,9 +42,9 @@ export class Zipfian {
   #eta = 0
 
   /**
-   * @param count - of the items, at least 1.
+   * @param count - the number of items, at least 1.
    * @param options.constant - above 0 and not 1. Default: 0.99.
-   * @param options.zeta - the sum for so many items, where it is known. Default: computed.
+   * @param options.zeta - the zeta sum for `count` items, if it is known. Default: computed.
    */
   constructor(count: number, options: { constant?: number; zeta?: number } = {}) {
     const { constant = ZIPFIAN_CONSTANT } = options
@@ -64,7 +64,7 @@ export class Zipfian {
     return this.#zeta
   }
 
-  /** More items than before: the sum goes on where it stood. */
+  /** Raises the number of items, and extends the zeta sum by the new terms. */
   grow(count: number): void {
     if (count <= this.#count) return
     this.#zeta += zeta(count, this.#constant, this.#count)
@@ -83,7 +83,7 @@ export class Zipfian {
 
   #prepare(): void {
     const shareOfTwo = this.#zetaTwo / this.#zeta
-    // Of one or two items each draw ends before it is needed.
+    // With one or two items, a draw never uses eta.
     this.#eta = this.#count <= 2 ? 0 : (1 - (2 / this.#count) ** (1 - this.#constant)) / (1 - shareOfTwo)
   }
 }

@@ -1,7 +1,6 @@
 /**
- * Bytes that go to a socket, or have come from one: put at the end, taken from the front. What was taken is
- * never written to again, because the socket may still hold it; so pieces are cut from a slab, and a full
- * slab is left to the garbage collector.
+ * A queue of bytes for a socket's input or output. Bytes that were taken are never overwritten, because the
+ * socket may still hold them. So the queue fills a slab, and leaves a full slab to the garbage collector.
  */
 
 const SLAB_BYTES = 256 * 1024
@@ -15,7 +14,7 @@ export class ByteQueue {
     return this.#end - this.#start
   }
 
-  /** Makes room for so many bytes at the end. */
+  /** Makes room for `bytes` more bytes at the end. */
   #reserve(bytes: number): void {
     if (this.#slab.length - this.#end >= bytes) return
     const pending = this.peek()
@@ -31,7 +30,7 @@ export class ByteQueue {
     this.#end += bytes.length
   }
 
-  /** One byte per character. */
+  /** Appends a text, with one byte per character. */
   text(text: string): void {
     this.#reserve(text.length)
     this.#end += this.#slab.write(text, this.#end, 'latin1')
@@ -42,25 +41,25 @@ export class ByteQueue {
     this.#slab[this.#end++] = value
   }
 
-  /** Big-endian. */
+  /** Appends a 32-bit integer in big-endian order. */
   int32(value: number): void {
     this.#reserve(4)
     this.#end = this.#slab.writeInt32BE(value | 0, this.#end)
   }
 
-  /** All that was put since the last time. */
+  /** Removes and returns all queued bytes. */
   take(): Buffer {
     const taken = this.peek()
     this.drop()
     return taken
   }
 
-  /** All that waits, without taking it. */
+  /** Returns all queued bytes without removing them. */
   peek(): Buffer {
     return this.#slab.subarray(this.#start, this.#end)
   }
 
-  /** Takes so many bytes from the front. Default: all. */
+  /** Removes `bytes` bytes from the front. Default: all. */
   drop(bytes = this.length): void {
     this.#start += bytes
   }

@@ -1,6 +1,7 @@
 /**
- * A connection to one member of a store. It greets, sends once per iteration what was submitted, finds the
- * operation to each answer, fails what waits when the other side goes, and comes back.
+ * A connection to one member of a store. It does the handshake, sends the submitted operations once per
+ * event-loop iteration, and matches replies to operations. If the connection breaks, it fails the pending
+ * operations and reconnects.
  */
 
 import { connect, type Socket } from 'node:net'
@@ -11,27 +12,27 @@ import { ByteQueue } from './byte-queue.ts'
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
- * Seconds that an operation, or a greeting, waits for its answer: many where an error ends the measurement,
- * few where failures are what is measured.
+ * Timeout in seconds for an operation or a handshake. It is long if an error ends the measurement, and short
+ * in experiments that measure failures.
  */
 const PATIENCE = { patient: 15, impatient: 2 } as const
 
-/** The protocol of one store, on one connection that has just been made. */
+/** Speaks the protocol of one store on one new connection. */
 export interface Driver {
-  /** Writes the greeting. Operations follow once `Wire.ready` was called. */
+  /** Writes the handshake. Operations follow after the driver has called `Wire.ready`. */
   begin(): void
-  /** Writes a request. Numbers of calls are consecutive. */
+  /** Writes a request. Call numbers are consecutive. */
   request(call: number, operation: WireOperation): void
   /**
-   * Takes the message that begins at `at`.
+   * Parses the message that begins at offset `at`.
    *
-   * @returns where the next one begins, -1 where this one is not complete.
-   * @throws {ProtocolError} the connection is then given up.
+   * @returns the offset of the next message, or -1 if this one is incomplete.
+   * @throws {ProtocolError} the connection is then closed.
    */
   take(bytes: Buffer, at: number): number
   /**
-   * Gives one request up that has waited for too long. Absent where answers come in the order of requests:
-   * all others wait behind it, so the connection is given up instead.
+   * Cancels one request that has timed out. Absent if replies come in request order: all other requests wait
+   * behind that one, so the connection is closed instead.
    */
   cancel?(call: number): void
   /** Called once a second, to keep the connection alive. */
@@ -42,16 +43,16 @@ export interface Driver {
 export interface Wire {
   readonly out: ByteQueue
   ready(): void
-  /** Ends a call, which may have been given up before. */
+  /** Completes a call. The call may have timed out already. */
   answer(call: number, error: string | null): void
-  /** Ends the oldest call, for protocols that answer in order. */
+  /** Completes the oldest call, for protocols that answer in order. */
   answerOldest(error: string | null): void
   operationOf(call: number): WireOperation | undefined
-  /** Sends at the end of the iteration what was put into `out`. */
+  /** Sends the contents of `out` at the end of this event-loop iteration. */
   flushSoon(): void
 }
 
-/** The other side said what it must not, or that it will not go on. */
+/** The server violated the protocol, or announced that it will close the connection. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
 }
@@ -65,7 +66,7 @@ interface Waiting {
 export class Connection implements Wire {
   readonly endpoint: string
   readonly out = new ByteQueue()
-  /** Why it was lost the last time; null where it never was. */
+  /** Why the connection was last lost, or null if it never was. */
   lastError: string | null = null
   readonly #driverOf: (wire: Wire) => Driver
   readonly #patienceTicks: number
@@ -83,7 +84,7 @@ export class Connection implements Wire {
   #connectedTick = 0
   #flushIsDue = false
 
-  /** @param endpoint - `host:port` */
+  /** @param endpoint - the server's address, as `host:port`. */
   constructor(
     endpoint: string,
     { retries }: { readonly retries: boolean },
@@ -103,7 +104,7 @@ export class Connection implements Wire {
     return this.#waiting.size
   }
 
-  /** Takes an operation. Call it only while the connection is open. */
+  /** Submits an operation. Call it only while the connection is open. */
   submit(operation: WireOperation, done: Done): void {
     const call = this.#calls++
     this.#waiting.set(call, { operation, done, beganTick: this.#tick })
@@ -137,7 +138,9 @@ export class Connection implements Wire {
     return this.#waiting.get(call)?.operation
   }
 
-  /** Sends after the callbacks of all sockets that are readable now: what they set free goes along. */
+  /**
+   * Sends after the callbacks of all readable sockets have run, so that their new requests share the write.
+   */
   flushSoon(): void {
     if (this.#flushIsDue) return
     this.#flushIsDue = true
@@ -157,7 +160,7 @@ export class Connection implements Wire {
     this.#driver = driver
     this.#rest.drop()
     this.#connectedTick = this.#tick
-    driver.begin() // written to a socket that is still connecting, it waits there
+    driver.begin() // the socket buffers this until it is connected
     this.flushSoon()
     socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
     socket.on('error', (error) => this.#lose(socket, error.message))

@@ -1,6 +1,7 @@
 /**
- * gRPC for etcd over a plain socket: one stream per operation. An answer is a stream that ends after DATA;
- * one that ends without is an error, whose words are in headers that this client does not decode.
+ * gRPC for etcd over a plain socket, with one stream per operation. A stream that ends after a DATA frame is
+ * a success. A stream that ends without one is an error; its message is in headers that this client does not
+ * decode.
  */
 import type { WireOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
@@ -19,7 +20,7 @@ import {
   WINDOW_DEFAULT,
 } from './http2-frames.ts'
 
-/** The window of the connection is opened again after so many bytes of answers. */
+/** The connection's flow-control window is replenished after this many bytes of replies. */
 const REPLENISH_BYTES = 0x2000_0000
 /** An error code of RFC 9113 §7. */
 const CANCEL = 8
@@ -87,7 +88,7 @@ export class EtcdDriver implements Driver {
     return end
   }
 
-  /** The message of a request, behind gRPC's prefix: it is not compressed, and has this length. */
+  /** Encodes a request, after the gRPC prefix that holds the compression flag (off) and the length. */
   #encode(operation: WireOperation): Uint8Array {
     const out = this.#message
     out.byte(0)
@@ -118,7 +119,9 @@ export class EtcdDriver implements Driver {
     this.#message.byte(rest)
   }
 
-  /** Sends as much as the windows allow. A stream whose own window is closed holds up no other one. */
+  /**
+   * Sends as much as the flow-control windows allow. A stream with a closed window does not block the others.
+   */
   #send(): void {
     this.#unsent = this.#unsent.filter((request) => {
       while (request.bytes.length > 0) {
@@ -161,7 +164,7 @@ export class EtcdDriver implements Driver {
       case FRAME.windowUpdate:
         return this.#onWindow(streamId, payload.readUInt32BE())
       default:
-        return // what we do not know is to be ignored (RFC 9113 §5.5)
+        return // unknown frame types must be ignored (RFC 9113 §5.5)
     }
   }
 
@@ -183,7 +186,7 @@ export class EtcdDriver implements Driver {
       const [name, value] = [settings.readUInt16BE(at), settings.readUInt32BE(at + 2)]
       if (name === SETTING.maxFrame) this.#frameBytes = value
       if (name !== SETTING.initialWindow) continue
-      // Holds for open streams, too (RFC 9113 §6.9.2).
+      // A new initial window size also applies to streams that are already open (RFC 9113 §6.9.2).
       for (const request of this.#unsent) request.window += value - this.#streamWindow
       this.#streamWindow = value
     }

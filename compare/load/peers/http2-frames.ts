@@ -1,6 +1,6 @@
 /**
- * The part of HTTP/2 (RFC 9113) that a gRPC client needs who always sends the same headers and never reads
- * those that come back.
+ * A minimal HTTP/2 (RFC 9113), for a gRPC client that always sends the same headers and never reads response
+ * headers.
  */
 import type { ByteQueue } from './byte-queue.ts'
 
@@ -18,15 +18,15 @@ export const FLAG = { endStream: 1, ack: 1, endHeaders: 4 } as const
 export const SETTING = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
 
 export const FRAME_HEADER_BYTES = 9
-/** The sizes that hold until both sides have agreed on others. */
+/** The sizes that apply until both sides have agreed on others. */
 export const FRAME_BYTES_DEFAULT = 16_384
 export const WINDOW_DEFAULT = 65_535
-/** The largest that there is. */
+/** The largest flow-control window that HTTP/2 allows. */
 const WINDOW_MAX = 0x7fff_ffff
 
 /**
- * Preface, SETTINGS and the connection's window: answers are small, so the windows are opened once and never
- * felt.
+ * Writes the preface, SETTINGS and the connection's window. Replies are small, so windows that are opened
+ * wide once never slow them down.
  */
 export function putGreeting(out: ByteQueue): void {
   out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
@@ -51,7 +51,7 @@ export function putFrame(
   out.put(payload)
 }
 
-/** Opens the window of the whole connection by so many bytes. */
+/** Enlarges the flow-control window of the whole connection by `bytes`. */
 export const putWindowUpdate = (out: ByteQueue, bytes: number): void =>
   putFrame(out, FRAME.windowUpdate, 0, 0, u32(bytes))
 
@@ -59,8 +59,8 @@ export const u32 = (value: number): Uint8Array =>
   Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)
 
 /**
- * The compressed headers of one gRPC method: literals without indexing, so that no table changes and the same
- * bytes serve for ever (RFC 7541 §6.2.2).
+ * Encodes the headers of one gRPC method. They are literals without indexing, so the dynamic table never
+ * changes and every request can reuse the same bytes (RFC 7541 §6.2.2).
  */
 export function headerBlock(path: string, authority: string): Uint8Array {
   const POST = 0x83
@@ -73,7 +73,7 @@ export function headerBlock(path: string, authority: string): Uint8Array {
     literal(authority),
     Buffer.from([0x0f, 0x10]), // content-type, entry 31 of the static table
     literal('application/grpc'),
-    Buffer.from([0x00]), // a name that is in no table
+    Buffer.from([0x00]), // a header whose name is not in the static table
     literal('te'),
     literal('trailers'),
   ])

@@ -8,11 +8,13 @@ import { type Driver, ProtocolError, type Wire } from './connection.ts'
 const CR = 13
 const LF = 10
 const SPACE = 32
-/** Headers of an answer begin so; a status follows only where it is not the message itself. */
+/**
+ * The headers of a reply begin with this. A status code follows only if the reply is not a stored message.
+ */
 const HEADER_VERSION = 'NATS/1.0'
 /**
- * While a bucket has no leader its servers refuse at once. The official clients wait so long before they try
- * again; a load that did not would only count refusals.
+ * While a bucket has no leader, its servers refuse requests at once. The official clients wait this long
+ * before they retry. Without the pause, the load would only count refusals.
  */
 const NO_RESPONDERS_PAUSE_MS = 250
 const PUB_ACK = '{"stream"'
@@ -23,7 +25,7 @@ export class JetStreamDriver implements Driver {
   readonly #putPrefix: string
   readonly #inbox: string
 
-  /** @param inbox - a subject that nobody else uses. */
+  /** @param inbox - a unique subject for the replies. */
   constructor(wire: Wire, options: { readonly bucket: string; readonly inbox: string }) {
     this.#wire = wire
     this.#putPrefix = `$KV.${options.bucket}.`
@@ -46,7 +48,7 @@ export class JetStreamDriver implements Driver {
     out.text('\r\n')
   }
 
-  /** An answer can get lost without any connection having broken: each operation is given up by itself. */
+  /** A reply can be lost although the connection is healthy, so each operation times out separately. */
   cancel(): void {}
 
   take(bytes: Buffer, at: number): number {
@@ -64,7 +66,7 @@ export class JetStreamDriver implements Driver {
     return next
   }
 
-  /** `MSG subject sid [reply] bytes`, or `HMSG subject sid [reply] header-bytes bytes`. */
+  /** Parses `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] header-bytes bytes`. */
   #takeMessage(bytes: Buffer, from: number, line: string): number {
     const [kind, subject = '', ...words] = line.split(' ')
     const end = from + Number(words.at(-1))
@@ -95,7 +97,7 @@ export class JetStreamDriver implements Driver {
 const PLAIN = /^[\w/-]+$/
 
 /**
- * A key as one token of a subject: what a token cannot hold, and `=` itself, is written as `=` and two
+ * Encodes a key as one token of a NATS subject. Forbidden characters and `=` are escaped as `=` and two
  * hexadecimal digits.
  */
 export function tokenOf(key: string): string {

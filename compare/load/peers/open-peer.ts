@@ -1,4 +1,4 @@
-/** The load on a store of another project: connections to its members, and which of them takes what. */
+/** Connects the load generator to a third-party store, and chooses the connection for each operation. */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Done, PeerSpec, Target } from '../target.ts'
@@ -13,10 +13,12 @@ import { ZooKeeperDriver } from './zookeeper-driver.ts'
  */
 const REFUSAL_MS = 10
 const POLL_MS = 5
-/** Connections that write, where each write holds its own up until replicas have confirmed it. */
+/**
+ * Number of connections for writes with Redis's WAIT, which blocks a connection until the replicas confirm.
+ */
 const WRITERS_WITH_WAIT = 64
 
-/** Which connection takes the next operation, or undefined where none can. */
+/** Returns the connection for the next operation, or undefined if none is available. */
 type Chooser = () => Connection | undefined
 
 interface Connections {
@@ -25,7 +27,7 @@ interface Connections {
   readonly writer: Chooser
 }
 
-/** @throws where a connection fails before it was ever ready; all are closed then. */
+/** @throws if a connection fails before it first becomes ready. All connections are then closed. */
 export async function openPeer(spec: PeerSpec, options: { readonly retries: boolean }): Promise<Target> {
   const { all, reader, writer } = connectionsTo(
     spec,
@@ -78,17 +80,16 @@ function connectionsTo(
       })
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
-    // ZooKeeper answers a session in the order of its requests, so that reads pipelined behind writes would
-    // wait for their commits; applications have many sessions, and so reads have sessions of their own.
+    // ZooKeeper answers the requests of a session in order, so reads pipelined behind writes would wait for
+    // those commits. Real applications have many sessions, so reads get their own sessions here.
     case 'zookeeper': {
       const driverOf = (wire: Wire) => new ZooKeeperDriver(wire, spec.reads === 'sync')
       const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))
       const all = [...(readers ?? []), ...(writers ?? [])]
       return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
     }
-    // Without WAIT, all that is outstanding is pipelined on one connection. WAIT holds its connection up
-    // until the replicas have confirmed, so with it every write has one of its own, as with
-    // `redis-benchmark -c 64`.
+    // Without WAIT, all operations are pipelined on one connection. WAIT blocks its connection until the
+    // replicas have confirmed, so then each write gets its own connection, as with `redis-benchmark -c 64`.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
       const first = dial(endpoint, (wire) => new RedisDriver(wire, 0))

@@ -1,10 +1,12 @@
-/** RESP2 by hand: commands are written into the buffer of this iteration, answers come in order. */
+/**
+ * A minimal Redis (RESP2) client. Commands are buffered for one event-loop iteration; replies come in order.
+ */
 import type { WireOperation } from '../target.ts'
 import { type Driver, ProtocolError, type Wire } from './connection.ts'
 
 const CR = 13
 const LF = 10
-/** How long WAIT waits before it tells how many replicas confirmed. */
+/** Timeout of the WAIT command. After it, Redis reports how many replicas have confirmed so far. */
 const WAIT_TIMEOUT_MS = 5000
 
 export class RedisDriver implements Driver {
@@ -15,7 +17,7 @@ export class RedisDriver implements Driver {
   #isGreeted = false
 
   /**
-   * @param replicas - that each write is confirmed by (WAIT), 0 for none. Above 0, the connection takes only
+   * @param replicas - how many replicas must confirm each write (WAIT). If above 0, the connection takes only
    * writes.
    * @param greeting - the first command. A replica of a cluster answers reads only after READONLY.
    */
@@ -51,7 +53,7 @@ export class RedisDriver implements Driver {
         this.#onSimple()
         return next
       case '-':
-        // The answers to SET and WAIT can no longer be told apart: only a new connection helps.
+        // After this error the replies to SET and WAIT cannot be matched to their commands, so reconnect.
         if (!this.#isGreeted || this.#replicas > 0) throw new ProtocolError(line)
         this.#wire.answerOldest(line)
         return next
@@ -73,7 +75,10 @@ export class RedisDriver implements Driver {
     }
   }
 
-  /** The answer to the greeting, or to SET. Where WAIT follows, its number is what counts. */
+  /**
+   * Handles the reply to the greeting or to SET. If WAIT follows the SET, the reply to WAIT decides the
+   * result.
+   */
   #onSimple(): void {
     if (!this.#isGreeted) {
       this.#isGreeted = true

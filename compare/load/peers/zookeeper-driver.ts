@@ -1,4 +1,4 @@
-/** One ZooKeeper session: requests are written into the buffer of this iteration, replies come in order. */
+/** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import type { Request } from '../../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../../protocol/zookeeper/ops.ts'
@@ -8,7 +8,7 @@ import { type Driver, ProtocolError, type Wire } from './connection.ts'
 
 /** The znode below which the keys are stored. */
 const PARENT = '/bench'
-/** The number of requests whose reply ends no operation: of the parent, and of each `sync`. */
+/** The xid of requests whose reply completes no operation: the creation of the parent, and each `sync`. */
 const XID_ASIDE = 0
 const ERR = { noNode: -101, nodeExists: -110 } as const
 
@@ -20,7 +20,7 @@ export class ZooKeeperDriver implements Driver {
   readonly #syncs: boolean
   #state: 'connecting' | 'making the parent' | 'ready' = 'connecting'
 
-  /** @param syncs - a read is `sync` and then `getData`, answered when both are. */
+  /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
   constructor(wire: Wire, syncs: boolean) {
     this.#wire = wire
     this.#syncs = syncs
@@ -56,13 +56,13 @@ export class ZooKeeperDriver implements Driver {
     return end
   }
 
-  /** The session is pinged far more often than its timeout asks for. */
+  /** Pings the session, much more often than its timeout requires. */
   onTick(): void {
     this.#send(XIDS.ping, { type: 'ping' })
   }
 
   #onReply(xid: number, err: number): void {
-    if (xid < 0) return // a ping's
+    if (xid < 0) return // the reply to a ping
     if (xid !== XID_ASIDE) return this.#onAnswer(xid - 1, err)
     if (err !== 0 && !(err === ERR.nodeExists && this.#state !== 'ready'))
       throw new ProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
@@ -78,7 +78,7 @@ export class ZooKeeperDriver implements Driver {
       return this.#wire.answer(call, null)
     if (err !== ERR.nodeExists || operation.type !== 'insert')
       return this.#wire.answer(call, `${operation.type} ${pathOf(operation.key)}: error ${err}`)
-    // A load that is repeated inserts what is there: it is written all the same, as by the other stores.
+    // A repeated load inserts keys that already exist. Overwrite them, as the other stores do.
     this.request(call, { ...operation, type: 'update' })
     this.#wire.flushSoon()
   }
@@ -88,7 +88,7 @@ export class ZooKeeperDriver implements Driver {
   }
 }
 
-/** The first packet of a connection that asks for a session of its own. */
+/** The first packet of a connection, which requests a new session. */
 export const newSessionRequest = (timeoutMs: number): Uint8Array =>
   encodeConnectRequest({
     protocolVersion: 0,
@@ -102,7 +102,7 @@ export const newSessionRequest = (timeoutMs: number): Uint8Array =>
 const PLAIN = /^[\w:=@+-]+$/
 
 /**
- * A key as the last component of a path: what a path cannot hold, and `%` itself, is written as `%` and two
+ * Encodes a key as the last component of a path. Forbidden characters and `%` are escaped as `%` and two
  * hexadecimal digits.
  */
 export function pathOf(key: string): string {

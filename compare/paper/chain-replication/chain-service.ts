@@ -7,8 +7,8 @@ import { type PaperWorld, WEAK } from '../paper-world.ts'
 const UPDATE = putOf(1)
 
 /**
- * Chains of real replicas, of which each request takes a random one. Queries go to the tail, weak ones to any
- * replica, updates to the head.
+ * A service of several chains of real replicas. Each request picks a random chain. Queries go to the tail,
+ * weak queries to any replica, and updates to the head.
  */
 export function chainService(
   world: PaperWorld,

@@ -36,7 +36,7 @@ export function hoursToUnavailable(options: PlacementOptions): number | null {
   homes.forEach((list, volume) => {
     for (const server of list) hosted[server]?.push(volume)
   })
-  /** Time at which each replica of a volume is whole again. */
+  /** For each replica of each volume, the time at which its recovery is complete. */
   const wholeAt = Array.from({ length: VOLUMES }, () => new Float64Array(replicas))
   let hours = 0
   let losses = 0
@@ -64,10 +64,11 @@ export function hoursToUnavailable(options: PlacementOptions): number | null {
 }
 
 /**
- * Hours until the volumes of a server are copied. With `ring`, a volume lives at a server and those that
- * follow it, so everything is copied between a few neighbours, one volume after the other. With random
- * placement and sequential copies, the volumes come from all servers, but one server receives them all. With
- * parallel copies, every server receives some.
+ * Hours to copy the volumes of a failed server.
+ * - With `ring`, a volume is stored on consecutive servers, so a few neighbours copy all volumes, one at a
+ *   time.
+ * - With random placement and sequential copies, all servers send volumes, but one server receives them all.
+ * - With parallel copies, every server receives some.
  */
 function recoveryHours(
   { placement, servers, replicas }: PlacementOptions,

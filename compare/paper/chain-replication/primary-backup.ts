@@ -29,7 +29,7 @@ export class PrimaryBackup extends World implements Service {
   /** Answers that wait until an update is acknowledged, in the order of the updates. */
   readonly #waiting: { readonly update: number; readonly answer: () => void }[] = []
 
-  /** `isWeak`: queries go to any replica and wait for nothing. */
+  /** If `isWeak`, queries go to any replica and do not wait for updates. */
   constructor(options: {
     readonly seed: number
     readonly costs: Costs
@@ -81,7 +81,7 @@ export class PrimaryBackup extends World implements Service {
     else this.#waiting.push({ update, answer })
   }
 
-  /** Sends a message whose receiver is busy with it for this long before it acts. */
+  /** Sends a message. The receiver spends `costUs` of CPU time on it and then runs `act`. */
   #ask(receiver: SimProcess, costUs: number, act: () => void): void {
     this.#message(() => {
       receiver.occupy(costUs)

@@ -17,7 +17,7 @@ const WARM_UP_US = 5e6
 const KINDS = ['chain', 'chain, weak reads', 'primary/backup', 'primary/backup, weak reads'] as const
 type Kind = (typeof KINDS)[number]
 
-/** One chain that serves. */
+/** Creates a service with one chain that is ready for requests. */
 function chain(replicas: number, isWeak: boolean) {
   const world = new PaperWorld({ seed: replicas, costs, servers: replicas, tickUs: 1e6 })
   world.manager.form(CHAIN, world.servers)

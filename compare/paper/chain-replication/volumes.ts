@@ -44,7 +44,7 @@ function measureMix({ world, service }: Volumes, updateShare: number, seconds: n
       updateShare,
     }),
   )
-  world.scheduler.runFor(2 * S) // requests on their way end before the next mix begins
+  world.scheduler.runFor(2 * S) // lets requests in flight finish before the next mix begins
   return meter.perSecond('request')
 }
 
@@ -76,7 +76,7 @@ const FAILS_S = 30
 const DETECTED_S = 40
 const END_S = 152
 const SERVERS = 24
-/** Copies begin late, so that the figure shows the time with short chains. */
+/** Repair starts late, so that the figure shows the period in which the chains are short. */
 const REPAIR_S = 80
 /** Time to copy one volume to another server. Each server receives one at a time. */
 const COPY_S = 1
@@ -140,7 +140,7 @@ function changes(seen: Points): { readonly short: string; readonly repaired: str
   }
 }
 
-/** There are fewer clients than servers, so that requests hardly ever meet. */
+/** There are fewer clients than servers, so that requests rarely queue behind each other. */
 const FEW = 5
 
 function cr6Of(options: FigureOptions, name: 'queries' | 'updates', why: string): Figure {

@@ -12,7 +12,7 @@ interface ChainLoad {
   /** Number of members of the chain. */
   readonly length: number
   readonly readers: Readers
-  /** Reads on their way, of all readers together. */
+  /** Total number of reads in flight, over all readers. */
   readonly reads: number
   readonly writesPerSecond: number
   readonly bytes: number
@@ -25,12 +25,12 @@ interface ChainLoad {
 }
 
 /**
- * The paper's readers keep about this many reads on their way for each of three replicas: 59,882 reads a
- * second that take 1.49 ms (its figures 4 and 9).
+ * The paper's readers keep about this many reads in flight for each of three replicas: 59,882 reads a second
+ * that take 1.49 ms each (its figures 4 and 9).
  */
 export const READS_PER_REPLICA = 30
 
-/** Makes a chain that serves, with its object written once. */
+/** Creates a chain that is ready for requests, and writes its object once. */
 export function formedChain(options: {
   readonly costs: Costs
   readonly length: number

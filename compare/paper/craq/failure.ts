@@ -12,13 +12,15 @@ import { formedChain, READS_PER_REPLICA } from './chain-load.ts'
 
 const S = 1e6
 const KILLED_S = 15
-/** The session of a dead server ends after this time, the default of `catenary server --session-timeout`. */
+/**
+ * The session of a dead server expires after this time, the default of `catenary server --session-timeout`.
+ */
 const SESSION_S = 2
 /** The killed server starts again after this time, with an empty disk, and asks to join. */
 const RESTARTED_S = 5
 const END_S = 30
 
-/** Kills the second server of the chain when the clock of the figure, which begins now, shows 15 s. */
+/** Kills the second server of the chain 15 s from now, and restarts it later. */
 function failAndReturn(world: PaperWorld): void {
   const [, server] = world.servers
   if (server === undefined) throw new RangeError('there is no second server')
@@ -34,8 +36,8 @@ function failAndReturn(world: PaperWorld): void {
 const STORY = `one server is killed at ${KILLED_S} s, dropped from the chain when its session of ${SESSION_S} s has ended, started anew with an empty disk at ${KILLED_S + RESTARTED_S} s`
 
 /**
- * The remaining share does not depend on the rate, and a run at a twentieth of the rate has a twentieth of
- * the events.
+ * Slows the simulation down twentyfold, which saves events. The figure shows only the percentage of reads
+ * that remains, and that does not depend on the rate.
  */
 const slower = (options: FigureOptions) => Math.round(20 * pace(options.costs))
 
@@ -72,7 +74,7 @@ function readsOverTime(options: FigureOptions, length: number): Points {
   const counts = meter.timeline('read')
   const before = counts.slice(2, KILLED_S)
   const usual = before.reduce((sum, count) => sum + count, 0) / before.length
-  // Each count is shown at the end of its second.
+  // Each count is plotted at the end of its second.
   return counts.map((count, i) => [i + 1, rounded((100 * count) / usual, 1)])
 }
 

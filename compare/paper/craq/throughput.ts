@@ -93,7 +93,7 @@ export function craq5(options: FigureOptions): Figure {
   })
 }
 
-/** The share of the first point that is missing at the last one. */
+/** Formats by how much the last point of a line is lower than the first, as a share of the first. */
 const lost = (line: Points): string =>
   `${rounded(100 - (100 * (line.at(-1)?.[1] ?? 0)) / (line[0]?.[1] ?? 1), 1)}%`
 
