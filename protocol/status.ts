@@ -14,6 +14,15 @@ const flag = v.boolean()
 const text = v.string()
 const optional = v.exactOptional
 
+/** The bounds of every histogram of latencies, from 50 µs to 10 s. */
+export const LATENCY_BOUNDS_MS = [
+  0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
+]
+
+/** A histogram since the start of the process. `atMost` has one count for each of `LATENCY_BOUNDS_MS`. */
+export type Latencies = Parsed<typeof latenciesSchema>
+const latenciesSchema = v.object({ count: number, sumMs: number, atMost: v.array(number) })
+
 /** What the host of a replica reports. A protocol leaves out the groups that mean nothing to it. */
 export type ReplicaStatus = Parsed<typeof replicaStatusSchema>
 const replicaStatusSchema = v.object({
@@ -78,6 +87,8 @@ const hostedReplicaSchema = v.object({
   heldEpoch: number,
   /** Size of the changes that are not in the file of the store yet. */
   storeBacklogBytes: number,
+  /** Number of configurations of the chain that this process has adopted. */
+  adoptedConfigurations: number,
 })
 
 /** A server with less than `reserveBytes` free takes no further chain. */
@@ -127,6 +138,12 @@ export const dataServerStatusSchema = v.object({
 
   // Its work.
   pendingRequests: number,
+  /** Time from a request to its answer, without failures. `consistency` is empty for writes. */
+  requests: v.array(
+    v.object({ listener: text, operation: text, consistency: text, ...latenciesSchema.entries }),
+  ),
+  /** Refused requests by error code, with redirects. */
+  failures: v.array(v.object({ listener: text, code: text, count: number })),
   /** What it has sent to other servers, and how often it has synced its log, since it started. */
   traffic: optional(v.object({ messages: number, payloads: number, bytes: number, syncs: number })),
   replicas: v.array(hostedReplicaSchema),

@@ -1,3 +1,5 @@
+import { LATENCY_BOUNDS_MS, type Latencies } from '../protocol/status.ts'
+
 /** Each power of two is divided into 2^SUB_BITS buckets, so a percentile is accurate to one sixteenth. */
 const SUB_BITS = 4
 const BUCKETS = 32 << SUB_BITS
@@ -73,6 +75,11 @@ export class LatencyHistogram extends Latency {
       counts.push(count)
     }
     return counts
+  }
+
+  /** The histogram as a status and the metrics show it. */
+  get summary(): Latencies {
+    return { count: this.count, sumMs: this.sumMs, atMost: this.countsAtMost(LATENCY_BOUNDS_MS) }
   }
 
   override reset(): void {

@@ -11,7 +11,7 @@ import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } f
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
 import { Delegations } from './clients/delegations.ts'
-import type { ListenerTimes } from './clients/listener-times.ts'
+import { requestStatusOf } from './clients/listener-times.ts'
 import { LocalCalls } from './clients/local-calls.ts'
 import { NativeListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
@@ -204,19 +204,6 @@ export class DataServer implements ServerContext {
     return this.replicas.get(chain) ?? null
   }
 
-  /** How long requests take, by listener. */
-  get listenerTimes(): ReadonlyMap<'native' | 'redis', ListenerTimes> {
-    return new Map([
-      ['redis', this.local.times],
-      ['native', this.native.times],
-    ])
-  }
-
-  /** How many configurations of a chain this process has adopted. */
-  configurationsOf(chain: ChainId): number {
-    return this.hosted(chain)?.configurationCount ?? 0
-  }
-
   status(): DataServerStatus {
     return {
       managerNotes: this.managerNotes,
@@ -228,6 +215,7 @@ export class DataServer implements ServerContext {
       httpPort: this.httpPort,
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,
+      ...requestStatusOf({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.ports.disk?.() ?? null,

@@ -38,13 +38,13 @@ const MEMBER: readonly Family<CoordinatorView>[] = [
     name: 'catenary_coordinator_request_seconds',
     help: 'Time from a client’s packet to the reply, by operation',
     times: ({ operationTimes }) =>
-      [...operationTimes].map(([operation, times]) => [{ operation }, times] as const),
+      [...operationTimes].map(([operation, times]) => [{ operation }, times.summary] as const),
   },
   {
     type: 'histogram',
     name: 'catenary_fsync_seconds',
     help: 'Duration of each fdatasync of the log',
-    times: ({ syncTimes }) => [[{}, syncTimes]],
+    times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
   gauge('catenary_coordinator_outstanding', 'Requests without an answer', the('outstanding')),
   gauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),

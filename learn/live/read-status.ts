@@ -1,4 +1,5 @@
 /** Extracts the data that the page displays from the status of a process. */
+
 import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { addressIn, addressText } from '../../protocol/address.ts'
@@ -6,6 +7,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { parseJson } from '../../protocol/json.ts'
 import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
+import { type RequestTimes, requestTimesOf } from './request-times.ts'
 import type { LiveChain, LiveCoordinator, LiveReplica, LiveServer } from './snapshot.ts'
 
 /** The status of a server: its replicas, and its view of all chains. */
@@ -15,7 +17,7 @@ export interface ServerAnswer {
   readonly chains: readonly LiveChain[]
   /** The address of the server's client port, or null if it has none (with the nats transport). */
   readonly clientAddress: string | null
-  readonly httpAddress: string | null
+  readonly times: RequestTimes
 }
 
 export interface CoordinatorAnswer {
@@ -55,11 +57,11 @@ export function serverAnswer(status: DataServerStatus, address: string): ServerA
     },
     chains: status.configurations.map(liveChain),
     clientAddress: own && usableAddress(own.host, own.port),
-    httpAddress: own && usableAddress(own.host, status.httpPort),
+    times: requestTimesOf(status),
   }
 }
 
-export function coordinatorAnswer(status: CoordinatorStatus, address: string): CoordinatorAnswer {
+function coordinatorAnswer(status: CoordinatorStatus, address: string): CoordinatorAnswer {
   return {
     type: 'coordinator',
     coordinator: { ...status, name: status.member, address, answers: true, error: null },

@@ -1,11 +1,8 @@
-/** Computes rates and latencies from the difference between two readings of a Prometheus histogram. */
+/** Computes rates and latencies from two readings of a server's histograms, which only grow. */
+import { type DataServerStatus, LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import type { LiveRates } from './snapshot.ts'
 
-interface Buckets {
-  readonly count: number
-  /** For each bucket bound in seconds, the number of requests that took at most that long. */
-  readonly atMost: ReadonlyMap<number, number>
-}
+type Buckets = Pick<Latencies, 'count' | 'atMost'>
 
 export interface RequestTimes {
   readonly reads: Buckets
@@ -13,37 +10,24 @@ export interface RequestTimes {
 }
 
 const READS = new Set(['get', 'scan'])
-/** Operations that count neither as reads nor as writes. */
-const NEITHER = new Set(['open-session'])
-const LINE = /^catenary_request_seconds_(bucket|count)\{([^}]*)\} ([0-9.e+]+)/
 
-export function readRequestTimes(metrics: string): RequestTimes {
-  const tallies = {
-    reads: { count: 0, atMost: new Map<number, number>() },
-    writes: { count: 0, atMost: new Map<number, number>() },
-  }
-  for (const line of metrics.split('\n')) {
-    const [, what, labels = '', number] = LINE.exec(line) ?? []
-    const operation = /operation="([^"]*)"/.exec(labels)?.[1]
-    if (operation === undefined || NEITHER.has(operation)) continue
-    const tally = READS.has(operation) ? tallies.reads : tallies.writes
-    if (what === 'count') tally.count += Number(number)
-    const bound = /le="([^"]*)"/.exec(labels)?.[1]
-    if (what !== 'bucket' || bound === undefined || bound === '+Inf') continue
-    tally.atMost.set(Number(bound), (tally.atMost.get(Number(bound)) ?? 0) + Number(number))
-  }
-  return tallies
+export function requestTimesOf({ requests }: Pick<DataServerStatus, 'requests'>): RequestTimes {
+  // Opening a session is a client's own housekeeping, and no write of a key.
+  const writes = requests.filter(({ operation }) => !READS.has(operation) && operation !== 'open-session')
+  return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
 }
 
-/** @returns null if the process restarted between the two readings. */
-export function ratesBetween(before: RequestTimes, after: RequestTimes, seconds: number): LiveRates | null {
+/** The requests between two readings. @returns null if the process has restarted in between. */
+export function timesBetween(before: RequestTimes, after: RequestTimes): RequestTimes | null {
   const reads = difference(before.reads, after.reads)
   const writes = difference(before.writes, after.writes)
-  if (reads === null || writes === null || !(seconds > 0)) return null
-  return ratesOf({ reads, writes }, seconds)
+  return reads.count < 0 || writes.count < 0 ? null : { reads, writes }
 }
 
-export function ratesOf({ reads, writes }: RequestTimes, seconds: number): LiveRates {
+/** The rates of these servers together. */
+export function ratesOf(servers: readonly RequestTimes[], seconds: number): LiveRates {
+  const reads = sumOf(servers.map((times) => times.reads))
+  const writes = sumOf(servers.map((times) => times.writes))
   return {
     readsPerSecond: reads.count / seconds,
     writesPerSecond: writes.count / seconds,
@@ -54,30 +38,26 @@ export function ratesOf({ reads, writes }: RequestTimes, seconds: number): LiveR
   }
 }
 
-export function difference(before: Buckets, after: Buckets): Buckets | null {
-  const count = after.count - before.count
-  if (count < 0) return null
-  return {
-    count,
-    atMost: new Map([...after.atMost].map(([bound, n]) => [bound, n - (before.atMost.get(bound) ?? 0)])),
-  }
-}
+const difference = (before: Buckets, after: Buckets): Buckets => ({
+  count: after.count - before.count,
+  atMost: after.atMost.map((count, i) => count - (before.atMost[i] ?? 0)),
+})
 
-export function sumOf(all: readonly Buckets[]): Buckets {
-  const atMost = new Map<number, number>()
-  for (const one of all) for (const [bound, n] of one.atMost) atMost.set(bound, (atMost.get(bound) ?? 0) + n)
-  return { count: all.reduce((sum, one) => sum + one.count, 0), atMost }
-}
+const sumOf = (all: readonly Buckets[]): Buckets => ({
+  count: all.reduce((sum, { count }) => sum + count, 0),
+  atMost: LATENCY_BOUNDS_MS.map((_, i) => all.reduce((sum, { atMost }) => sum + (atMost[i] ?? 0), 0)),
+})
 
-/** Estimates a percentile by linear interpolation within a bucket. Returns null if there were no requests. */
+/** Interpolates within a bucket, as if it were evenly filled. Null: there were no requests. */
 function percentileMs({ count, atMost }: Buckets, share: number): number | null {
   if (count <= 0) return null
   const rank = count * share
-  let [below, from] = [0, 0]
-  for (const [bound, n] of [...atMost].sort(([a], [b]) => a - b)) {
-    if (n >= rank) return 1000 * (from + (bound - from) * ((rank - below) / Math.max(1, n - below)))
-    below = n
-    from = bound
+  let [below, fromMs] = [0, 0]
+  for (const [i, boundMs] of LATENCY_BOUNDS_MS.entries()) {
+    const within = atMost[i] ?? 0
+    if (within >= rank) return fromMs + (boundMs - fromMs) * ((rank - below) / Math.max(1, within - below))
+    below = within
+    fromMs = boundMs
   }
-  return 1000 * from
+  return fromMs
 }

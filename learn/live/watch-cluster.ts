@@ -7,15 +7,15 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 import { type Answer, ask } from './ask.ts'
 import type { CoordinatorAnswer, ServerAnswer } from './read-status.ts'
 import { readStatus, serverAnswer } from './read-status.ts'
-import {
-  difference,
-  type RequestTimes,
-  ratesBetween,
-  ratesOf,
-  readRequestTimes,
-  sumOf,
-} from './request-times.ts'
-import type { LiveChain, LiveCoordinator, LiveServer, LiveSnapshot, StoryLine } from './snapshot.ts'
+import { type RequestTimes, ratesOf, timesBetween } from './request-times.ts'
+import type {
+  LiveChain,
+  LiveCoordinator,
+  LiveRates,
+  LiveServer,
+  LiveSnapshot,
+  StoryLine,
+} from './snapshot.ts'
 import { storyOf } from './story.ts'
 
 export interface WatchOptions {
@@ -65,7 +65,8 @@ export class ClusterWatch {
   readonly #known = new Map<string, Known>()
   /** The number of consecutive timeouts of each address. */
   readonly #misses = new Map<string, number>()
-  readonly #times = new Map<string, { readonly atMs: number; readonly times: RequestTimes }>()
+  /** The histograms of the servers that answered at the last look. */
+  #reading = { atMs: 0, times: new Map<string, RequestTimes>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
   /** A client with a newer list of servers. The next poll switches to it. */
@@ -102,7 +103,7 @@ export class ClusterWatch {
    */
   async attach(): Promise<void> {
     const { addresses } = this.#options
-    const answers = await Promise.all(addresses.map((address) => this.#ask(address, '/status')))
+    const answers = await Promise.all(addresses.map((address) => this.#ask(address)))
     const seeds = addresses.filter((_, i) => answers[i]?.error !== null)
     this.#client = await this.#connect(seeds)
     if (this.#client !== null) this.#httpAddresses = addresses.filter((address) => !seeds.includes(address))
@@ -191,18 +192,15 @@ export class ClusterWatch {
 
   #nameOf = (address: string): string => this.#options.names?.get(address) ?? address
 
-  #ask(address: string, path: string): Promise<Answer> {
+  #ask(address: string): Promise<Answer> {
     const { authorization = null, tls = null } = this.#options
-    return ask({ address, path, timeoutMs: ASK_MS, authorization, tls })
+    return ask({ address, path: '/status', timeoutMs: ASK_MS, authorization, tls })
   }
 
   async #askHttp(address: string): Promise<Row> {
-    const [status, metrics] = await Promise.all([
-      this.#ask(address, '/status'),
-      this.#ask(address, '/metrics'),
-    ])
+    const status = await this.#ask(address)
     const read = status.text === null ? null : readStatus(status.text, address)
-    return { ...this.#rowOf(address, read, status), metrics: metrics.text }
+    return this.#rowOf(address, read, status)
   }
 
   /** Stores the status of a process, or counts a missed answer. */
@@ -215,7 +213,14 @@ export class ClusterWatch {
     this.#misses.set(address, misses)
     // One late answer proves nothing, and must not look like a failure.
     const isLate = misses > 0 && misses < MISSES_MAX && known !== null
-    return { address, known, answers: read !== null || isLate, isLate, error, metrics: null }
+    return {
+      address,
+      known,
+      answers: read !== null || isLate,
+      isLate,
+      error,
+      times: read?.type === 'server' ? read.times : null,
+    }
   }
 
   /** Returns the servers that the store client knows, by name, including servers that are down. */
@@ -227,17 +232,13 @@ export class ClusterWatch {
     }
     if (this.#client === null) return []
     const names = [...this.#known.keys()].filter((address) => !this.#httpAddresses.includes(address))
-    const [all, metrics] = await Promise.all([
-      this.#client.status({ timeoutMs: ASK_MS }).catch(() => []),
-      Promise.all(names.map((name) => this.#metricsOf(name))),
-    ])
+    const all = await this.#client.status({ timeoutMs: ASK_MS }).catch(() => [])
     const answered = all.map(({ server, status, error }): Row => {
       const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
-      const row = this.#rowOf(server, status && serverAnswer(status, server), {
+      return this.#rowOf(server, status && serverAnswer(status, server), {
         error: error?.message ?? null,
         isLate,
       })
-      return { ...row, metrics: metrics[names.indexOf(server)] ?? null }
     })
     const absent = names.filter((name) => !all.some(({ server }) => server === name))
     return [
@@ -246,38 +247,22 @@ export class ClusterWatch {
     ]
   }
 
-  /** Fetches the metrics of a discovered server. Its http listener may be unreachable from this machine. */
-  async #metricsOf(name: string): Promise<string | null> {
-    const known = this.#known.get(name)
-    const address = known?.type === 'server' ? known.httpAddress : null
-    if (address === null || this.#httpAddresses.includes(address)) return null
-    return (await this.#ask(address, '/metrics')).text
-  }
-
-  #rates(rows: readonly Row[]) {
-    const by = new Map<string, ReturnType<typeof ratesBetween>>()
-    const differences: { times: RequestTimes; seconds: number }[] = []
-    const nowMs = performance.now()
-    for (const { address, metrics } of rows) {
-      const before = this.#times.get(address)
-      if (metrics === null) {
-        this.#times.delete(address)
-        continue
-      }
-      const times = { atMs: nowMs, times: readRequestTimes(metrics) }
-      this.#times.set(address, times)
-      if (before === undefined) continue
-      const seconds = (nowMs - before.atMs) / 1000
-      by.set(address, ratesBetween(before.times, times.times, seconds))
-      const reads = difference(before.times.reads, times.times.reads)
-      const writes = difference(before.times.writes, times.times.writes)
-      if (reads !== null && writes !== null) differences.push({ times: { reads, writes }, seconds })
+  /** The rates since the last look: of each server by its address, and of all together. */
+  #rates(rows: readonly Row[]): { by: ReadonlyMap<string, LiveRates>; all: LiveRates | null } {
+    const before = this.#reading
+    const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
+    this.#reading = { atMs: performance.now(), times }
+    const seconds = (this.#reading.atMs - before.atMs) / 1000
+    const grown = new Map<string, RequestTimes>()
+    for (const [address, now] of times) {
+      const old = before.times.get(address)
+      const between = old === undefined ? null : timesBetween(old, now)
+      if (between !== null) grown.set(address, between)
     }
-    const seconds = Math.max(0, ...differences.map((one) => one.seconds))
-    if (seconds === 0) return { by, all: null }
-    const reads = sumOf(differences.map(({ times }) => times.reads))
-    const writes = sumOf(differences.map(({ times }) => times.writes))
-    return { by, all: ratesOf({ reads, writes }, seconds) }
+    return {
+      by: new Map([...grown].map(([address, between]) => [address, ratesOf([between], seconds)])),
+      all: grown.size === 0 ? null : ratesOf([...grown.values()], seconds),
+    }
   }
 }
 
@@ -287,7 +272,8 @@ interface Row {
   readonly answers: boolean
   readonly isLate: boolean
   readonly error: string | null
-  readonly metrics: string | null
+  /** Null: it is no server, or it has not answered this time. */
+  readonly times: RequestTimes | null
 }
 
 const silentServer = (

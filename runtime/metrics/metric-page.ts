@@ -1,6 +1,6 @@
 /** The page of metrics for Prometheus. Numbers are only computed when the page is read. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
-import type { LatencyHistogram } from '../latency.ts'
+import { LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import { packageVersion } from '../package-version.ts'
 
 type Labels = Readonly<Record<string, string>>
@@ -24,7 +24,7 @@ export type Family<View> =
       /** By Prometheus's convention, the name must end in `_seconds`. */
       readonly name: string
       readonly help: string
-      readonly times: (view: View) => readonly (readonly [Labels, LatencyHistogram])[]
+      readonly times: (view: View) => readonly (readonly [Labels, Latencies])[]
     }
 
 export const gauge = <View>(name: string, help: string, rows: Rows<View>): Family<View> => ({
@@ -40,9 +40,6 @@ export const counter = <View>(name: string, help: string, rows: Rows<View>): Fam
   help,
   rows,
 })
-
-/** Bounds from 50 µs to 10 s. */
-const BOUNDS_MS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000]
 
 /**
  * Interval for sampling the event loop's delay. It is short enough to notice a pause, and long enough to cost
@@ -109,7 +106,7 @@ const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'ope
 
 /** A histogram with counts that were collected elsewhere. */
 class CollectedHistogram extends Histogram {
-  rows: readonly (readonly [Labels, LatencyHistogram])[] = []
+  rows: readonly (readonly [Labels, Latencies])[] = []
   readonly #name: string
   readonly #help: string
 
@@ -139,12 +136,11 @@ class CollectedHistogram extends Histogram {
     return this.get()
   }
 
-  #valuesOf(labels: Labels, times: LatencyHistogram) {
-    const counts = times.countsAtMost(BOUNDS_MS)
-    const buckets = BOUNDS_MS.map((boundMs, i) => ({
+  #valuesOf(labels: Labels, times: Latencies) {
+    const buckets = LATENCY_BOUNDS_MS.map((boundMs, i) => ({
       metricName: `${this.#name}_bucket`,
       labels: { ...labels, le: String(boundMs / 1000) },
-      value: counts[i] ?? 0,
+      value: times.atMost[i] ?? 0,
     }))
     return [
       ...buckets,

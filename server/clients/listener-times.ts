@@ -3,8 +3,10 @@
  * no clock is read for a single one. A request gets the time at which its batch arrived, and all answers of a
  * iteration get the time of its end.
  */
+
 import type { Consistency, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 
 /**
@@ -133,6 +135,26 @@ export class ListenerTimes {
   /** The kinds that have occurred. */
   get byKind(): readonly RequestTimes[] {
     return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
+  }
+}
+
+/** The part of a server's status that these listeners report, each under its name. */
+export function requestStatusOf(
+  listeners: Readonly<Record<string, ListenerTimes>>,
+): Pick<DataServerStatus, 'requests' | 'failures'> {
+  const named = Object.entries(listeners)
+  return {
+    requests: named.flatMap(([listener, { byKind }]) =>
+      byKind.map(({ operation, consistency, times }) => ({
+        listener,
+        operation,
+        consistency,
+        ...times.summary,
+      })),
+    ),
+    failures: named.flatMap(([listener, { failures }]) =>
+      [...failures].map(([code, count]) => ({ listener, code, count })),
+    ),
   }
 }
 

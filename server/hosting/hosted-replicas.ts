@@ -251,6 +251,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       holdsData: hosted.held !== null,
       heldEpoch: hosted.held?.epoch ?? 0,
       storeBacklogBytes: hosted.store.overlayBytes,
+      adoptedConfigurations: hosted.configurationCount ?? 0,
     }))
   }
 

@@ -1,7 +1,6 @@
 /** Opens a data server's http listener: health, readiness, metrics, and copies of its chains. */
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import type { ChainId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
@@ -23,7 +22,6 @@ export async function openServerHttp(options: {
   readonly logger: Logger
 }): Promise<HttpListener> {
   const { server, cluster, listen, guard, tls, syncTimes, logger } = options
-  const unready = (status = server.status()) => unreadyReason(status)
   const http = await openHttpListener({
     ...listen,
     logins: guard.logins,
@@ -31,16 +29,14 @@ export async function openServerHttp(options: {
     tls,
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
-    unready,
+    unready: () => unreadyReason(server.status()),
     metrics: async () => {
       const { serverMetrics } = await import('../status/metrics.ts')
-      return serverMetrics(() => {
-        const status = server.status()
-        const configurationsOf = (chain: ChainId) => server.configurationsOf(chain)
-        const certificateSeconds = tls?.secondsLeft ?? null
-        const times = { listeners: server.listenerTimes, syncTimes }
-        return { status, ...times, configurationsOf, unready: unready(status), certificateSeconds }
-      })
+      return serverMetrics(() => ({
+        status: server.status(),
+        syncTimes,
+        certificateSeconds: tls?.secondsLeft ?? null,
+      }))
     },
     routes: {
       '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),

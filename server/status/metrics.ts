@@ -5,16 +5,11 @@ import type { LatencyHistogram } from '../../runtime/latency.ts'
 import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
 import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
 import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
-import type { ListenerTimes } from '../clients/listener-times.ts'
+import { unreadyReason } from './readiness.ts'
 
 export interface ServerView extends CertificateView {
   readonly status: DataServerStatus
-  readonly listeners: ReadonlyMap<string, ListenerTimes>
   readonly syncTimes: LatencyHistogram
-  /** Number of configurations of a chain that this process has adopted. */
-  readonly configurationsOf: (chain: HostedReplicaStatus['chain']) => number
-  /** The reason why `/readyz` refuses; null: it does not. */
-  readonly unready: string | null
 }
 
 export const serverMetrics = (look: () => ServerView): MetricPage<ServerView> =>
@@ -25,26 +20,22 @@ const REQUESTS: readonly Family<ServerView>[] = [
     type: 'histogram',
     name: 'catenary_request_seconds',
     help: 'Time from a request to its answer, by operation and, for reads, consistency; without failures',
-    times: ({ listeners }) =>
-      [...listeners].flatMap(([listener, { byKind }]) =>
-        byKind.map(
-          ({ operation, consistency, times }) => [{ listener, operation, consistency }, times] as const,
-        ),
-      ),
+    times: ({ status }) =>
+      status.requests.map(({ listener, operation, consistency, ...times }) => [
+        { listener, operation, consistency },
+        times,
+      ]),
   },
-  counter(
-    'catenary_requests_failed_total',
-    'Refused requests by error code, with redirects',
-    ({ listeners }) =>
-      [...listeners].flatMap(([listener, { failures }]) =>
-        [...failures].map(([code, count]): Row => [{ listener, code }, count]),
-      ),
+  counter('catenary_requests_failed_total', 'Refused requests by error code, with redirects', ({ status }) =>
+    status.failures.map(({ listener, code, count }): Row => [{ listener, code }, count]),
   ),
   gauge('catenary_requests_pending', 'Requests without an answer', ({ status }) => status.pendingRequests),
 ]
 
 const SERVER: readonly Family<ServerView>[] = [
-  gauge('catenary_ready', '1 if /readyz answers 200', ({ unready }) => (unready === null ? 1 : 0)),
+  gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
+    unreadyReason(status) === null ? 1 : 0,
+  ),
   ...diskFamilies<ServerView>(({ status }) => status.disk),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) => +(status.storage === 'ok')),
   gauge('catenary_other_cluster', '1 while the reached coordinators serve another cluster', ({ status }) =>
@@ -65,7 +56,7 @@ const SERVER: readonly Family<ServerView>[] = [
     type: 'histogram',
     name: 'catenary_fsync_seconds',
     help: 'Duration of each fdatasync of the log',
-    times: ({ syncTimes }) => [[{}, syncTimes]],
+    times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
   gauge(
     'catenary_log_unsynced_records',
@@ -124,8 +115,10 @@ const REPLICAS: readonly Family<ServerView>[] = [
     const { cluster, replicas } = status
     return cluster ? replicas.map(({ chain }): Row => [{ chain }, membersWanted(cluster, chain)]) : []
   }),
-  counter('catenary_configurations_total', 'Configurations adopted since the start', (view) =>
-    each(({ chain }) => view.configurationsOf(chain))(view),
+  counterOfEach(
+    'catenary_configurations_total',
+    'Configurations adopted since the start',
+    (of) => of.adoptedConfigurations,
   ),
   counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (of) => of.commit),
   gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (of) => of.dirty),

@@ -224,7 +224,7 @@ export class LocalCluster {
       const newest = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
       const config = newest[0]
       if (config === undefined || config.members.length !== members || newest.length !== members) return false
-      if (!config.members.every((member) => member.serving) || config.joining !== null) return false
+      if (!config.members.every((member) => member.serving) || config.joining) return false
     }
     return true
   }

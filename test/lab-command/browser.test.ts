@@ -6,7 +6,7 @@ import { StudentBoard } from '../../learn/grade/student-board.ts'
 import { openLab } from '../../learn/page/serve/open-lab.ts'
 import { handIn, PATIENCE_MS, solved } from '../grade/students.ts'
 import { startBrowser } from '../support/browser.ts'
-import { coordinatorStatus, fakeProcess, requestMetrics, serverStatus } from './fake-cluster.ts'
+import { coordinatorStatus, fakeProcess, serverStatus } from './fake-cluster.ts'
 
 // A module of a student runs in a program that exists only in the build.
 const { loadStudent }: typeof import('../../learn/grade/load-student.ts') = await import(
@@ -29,9 +29,9 @@ afterAll(() => browser?.close())
 
 test('the page shows a cluster live, a death, the story of it, and kills by its buttons', async () => {
   const [n1, n2, n3, coordinator] = await Promise.all([
-    fakeProcess(serverStatus('n1'), requestMetrics('get', 10, 0)),
-    fakeProcess(serverStatus('n2'), requestMetrics('get', 10, 0)),
-    fakeProcess(serverStatus('n3'), requestMetrics('get', 10, 0)),
+    fakeProcess(serverStatus('n1')),
+    fakeProcess(serverStatus('n2')),
+    fakeProcess(serverStatus('n3')),
     fakeProcess(coordinatorStatus('coordinator-1')),
   ])
   const processes = [n1, n2, n3, coordinator]

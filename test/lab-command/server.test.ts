@@ -175,9 +175,9 @@ describe('a cluster', () => {
       watch: { addresses: [odd.address, wild.address, gone.address], names: new Map([[gone.address, 'n3']]) },
     })
     const { snapshot } = await until(opened, () => true)
-    expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false])
-    expect(snapshot.unidentified[1]?.name).toBe('n3')
-    expect(snapshot.servers[0]).toMatchObject({ name: 'n9', replicas: [{ epoch: 0 }, {}, { chain: '?' }] })
+    expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false, false])
+    expect(snapshot.unidentified[2]?.name).toBe('n3')
+    expect(snapshot.servers).toEqual([])
   })
 })
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { readStatus } from '../../learn/live/read-status.ts'
-import { ratesBetween, readRequestTimes } from '../../learn/live/request-times.ts'
+import { ratesOf, requestTimesOf, timesBetween } from '../../learn/live/request-times.ts'
 import type { LiveChain, LiveSnapshot } from '../../learn/live/snapshot.ts'
 import { storyOf } from '../../learn/live/story.ts'
-import { coordinatorStatus, requestMetrics, serverStatus } from './fake-cluster.ts'
+import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
 const NOTHING: LiveSnapshot = {
   atMs: 1,
@@ -88,12 +88,12 @@ describe('the story', () => {
 })
 
 test('rates and latencies are those of the time between two readings', () => {
-  const before = readRequestTimes(`${requestMetrics('get', 1000, 0)}\n${requestMetrics('put', 7, 0)}`)
-  const after = readRequestTimes(`${requestMetrics('get', 1090, 10)}\n${requestMetrics('put', 7, 0)}`)
-  const rates = ratesBetween(before, after, 2)
+  const before = requestTimesOf({ requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)] })
+  const after = requestTimesOf({ requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)] })
+  const between = timesBetween(before, after)
+  const rates = between && ratesOf([between], 2)
   expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
   expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
   expect(rates?.readP99Ms).toBeGreaterThan(1)
-  expect(ratesBetween(after, before, 2), 'a process that has started anew').toBeNull()
-  expect(readRequestTimes('garbage\n{}').reads.count).toBe(0)
+  expect(timesBetween(after, before), 'a process that has started anew').toBeNull()
 })

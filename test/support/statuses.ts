@@ -23,6 +23,7 @@ export const replicaFields = (fields: ReplicaFields = {}): ReplicaFields => ({
   holdsData: true,
   heldEpoch: 3,
   storeBacklogBytes: 0,
+  adoptedConfigurations: 1,
   ...fields,
 })
 
@@ -50,6 +51,8 @@ export const statusOfServer = (server: string, fields: ServerFields = {}): DataS
     disk: null,
     isFull: false,
     pendingRequests: 0,
+    requests: [],
+    failures: [],
     replicas: [],
     ...fields,
   })

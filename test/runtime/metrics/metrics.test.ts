@@ -8,7 +8,12 @@ import { asKey } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
-import { kindOfRead, kindOfWrite, ListenerTimes } from '../../../server/clients/listener-times.ts'
+import {
+  kindOfRead,
+  kindOfWrite,
+  ListenerTimes,
+  requestStatusOf,
+} from '../../../server/clients/listener-times.ts'
 import { serverMetrics } from '../../../server/status/metrics.ts'
 import { unreadyReason } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
@@ -57,11 +62,8 @@ function timesOfTwoIterations(): ListenerTimes {
 
 const pageOfServer = () =>
   serverMetrics(() => ({
-    status: status(),
-    listeners: new Map([['native', timesOfTwoIterations()]]),
+    status: status({ adoptedConfigurations: 4 }, requestStatusOf({ native: timesOfTwoIterations() })),
     syncTimes: new LatencyHistogram(),
-    configurationsOf: () => 4,
-    unready: null,
     certificateSeconds: 86_400,
   }))
 
