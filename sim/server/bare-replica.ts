@@ -77,7 +77,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     const core = makeCore({ ...options, incarnation: this.incarnation })
     restoreReplica(core.replica, this.log.records, this)
     this.#core = core
-    this.turn([{ type: 'lease', untilMs: FOREVER }])
+    this.iterate([{ type: 'lease', untilMs: FOREVER }])
   }
 
   /** Ends the process. The caller decides what log and store forget. */
@@ -87,7 +87,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
   }
 
   /** Runs one iteration with these events. A process that is down does nothing. */
-  turn(events: readonly ReplicaEvent[]): void {
+  iterate(events: readonly ReplicaEvent[]): void {
     if (!this.up) return
     this.tellTime()
     for (const event of events) this.handle(event)

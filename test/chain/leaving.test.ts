@@ -7,7 +7,7 @@ test('a member that is asked to leave before it serves stays with that it has le
   const settle = () => {
     for (const server of world.servers) world.tellConfig(server)
     for (let i = 0; i < 30; i++) {
-      for (const link of world.busyLinks()) link.to.turn(world.take(link, 99))
+      for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
       for (const server of world.servers) {
         world.sync(server)
         while (server.synced.length > 0) world.tellSynced(server)

@@ -42,7 +42,7 @@ function restored(
 describe('recovery', () => {
   test('a replica’s log never changes without a record: replayed, the records give the same log', () => {
     let compared = 0
-    const onTurn = (server: ChainServer) => {
+    const onIteration = (server: ChainServer) => {
       const { replica } = server
       if (replica === null || replica.incoming !== null || ++compared % 7 !== 0) return
       const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
@@ -50,7 +50,7 @@ describe('recovery', () => {
       for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
         expect(log.entryAt(asSeq(seq))).toBe(replica.log.entryAt(asSeq(seq)))
     }
-    for (let seed = 3001; seed <= 3060; seed++) walk({ seed, steps: 250, onTurn })
+    for (let seed = 3001; seed <= 3060; seed++) walk({ seed, steps: 250, onIteration })
     expect(compared).toBeGreaterThan(10_000)
   })
 

@@ -28,7 +28,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   const server = (index: number) => world.servers[index] as ChainServer
   const settle = () => {
     for (let i = 0; i < 30; i++) {
-      for (const link of world.busyLinks()) link.to.turn(world.take(link, 99))
+      for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
       for (const each of world.servers) {
         world.sync(each)
         while (each.synced.length > 0) world.tellSynced(each)
@@ -43,7 +43,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
       expiry: { type: 'keep' },
       condition: null,
     } as const
-    server(0).turn([
+    server(0).iterate([
       { type: 'write', request: world.nextRequest(), owner: OPERATORS, identity: null, command },
     ])
   }
@@ -64,7 +64,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
     world.tellConfig(server(3))
   }
   put(2)
-  for (let i = 0; i < 5; i++) for (const link of world.busyLinks()) link.to.turn(world.take(link, 99))
+  for (let i = 0; i < 5; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
   const self = { stranger: 3, joiner: 3, waiting: 3, head: 0, middle: 1, tail: 2, only: 0, retired: 1 }[role]
   if (role === 'retired') {
     world.expireLease(server(1))
@@ -214,7 +214,7 @@ function outcome(role: Role, type: EventType): Expected {
   const effects: string[] = []
   const event = eventOf(type, { world, server })
   world.onEffect = (_, effect) => effects.push(summary(effect))
-  server.turn([event])
+  server.iterate([event])
   return effects.length === 0 ? '-' : effects.join(' ')
 }
 
@@ -494,7 +494,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
       const before = stateOf(server)
       const effects: string[] = []
       world.onEffect = (_, effect) => effects.push(summary(effect))
-      server.turn([{ ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }])
+      server.iterate([{ ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }])
       expect([role, type, effects]).toEqual([role, type, [`config:${event.from}`]])
       expect(stateOf(server)).toEqual(before)
     }

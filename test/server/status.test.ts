@@ -5,13 +5,16 @@ import { dataServerStatusSchema } from '../../protocol/status.ts'
 import { protocolOf } from '../support/protocols.ts'
 import { startSoloServer } from '../support/solo-server.ts'
 
-test.each(['craq', 'primary-backup', 'raft'] as const)('%s: a reader gets every field, and skips new ones', async (name) => {
-  const solo = await startSoloServer({ protocol: protocolOf(name) })
-  try {
-    const status = solo.server.status()
-    expect(status.replicas).not.toEqual([])
-    expect(parseJson(dataServerStatusSchema, JSON.stringify({ addedLater: 1, ...status }))).toEqual(status)
-  } finally {
-    await solo.close()
-  }
-})
+test.each(['craq', 'primary-backup', 'raft'] as const)(
+  '%s: a reader gets every field, and skips new ones',
+  async (name) => {
+    const solo = await startSoloServer({ protocol: protocolOf(name) })
+    try {
+      const status = solo.server.status()
+      expect(status.replicas).not.toEqual([])
+      expect(parseJson(dataServerStatusSchema, JSON.stringify({ addedLater: 1, ...status }))).toEqual(status)
+    } finally {
+      await solo.close()
+    }
+  },
+)

@@ -11,7 +11,7 @@ interface WalkOptions extends Pick<WorldOptions, 'core' | 'siblings'> {
   readonly seed: number
   readonly steps: number
   readonly trace?: boolean
-  readonly onTurn?: (server: ChainServer) => void
+  readonly onIteration?: (server: ChainServer) => void
 }
 
 interface WalkResult {
@@ -43,7 +43,7 @@ export function walk(options: WalkOptions): WalkResult {
   const members = faults.chance(0.7) ? Math.min(3, servers) : faults.between(1, servers)
   const world = new ChainWorld({ ...options, servers, members, limits })
   const clients = new Clients(world, 3)
-  world.onTurn = options.onTurn ?? null
+  world.onIteration = options.onIteration ?? null
   const actions = actionsOf(world, clients, faults)
   const bag = actions.flatMap(([weight, action]) => Array.from({ length: weight }, () => action))
   try {
@@ -65,13 +65,13 @@ function preload(world: ChainWorld, clients: Clients): void {
   const [first] = world.servers
   if (first === undefined) return
   for (const server of world.servers) world.tellConfig(server)
-  for (let i = 0; i < 20; i++) first.turn([clients.put(asKey(`f${i}`), 1)])
+  for (let i = 0; i < 20; i++) first.iterate([clients.put(asKey(`f${i}`), 1)])
   for (let round = 0; round < 8; round++) settle(world)
 }
 
 /** Everything arrives, everything is synced. */
 function settle(world: ChainWorld): void {
-  for (const link of world.busyLinks()) link.to.turn(world.take(link, link.messages.length))
+  for (const link of world.busyLinks()) link.to.iterate(world.take(link, link.messages.length))
   for (const server of world.servers) {
     if (server.up && server.log.unsynced > 0) world.sync(server)
     while (server.synced.length > 0) world.tellSynced(server)
@@ -91,7 +91,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
   }
   const place = (event: ReplicaEvent): ChainServer => (event.type === 'write' ? headOrSome() : memberOrSome())
   const upOr = (server: ChainServer, event: ReplicaEvent, more: readonly ReplicaEvent[] = []) => {
-    if (server.up) server.turn([...more, event])
+    if (server.up) server.iterate([...more, event])
     else if (event.type === 'read' || event.type === 'write') clients.onLost([event.request])
   }
   const slow = slowness(world, faults)
@@ -136,7 +136,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
     const other = links.find(({ to, from }) => to === link.to && from !== link.from)
     if (other !== undefined && rng.chance(0.3)) events.push(...world.take(other, 1))
     if (rng.chance(0.1)) upOr(link.to, clients.request({ weak }), events)
-    else link.to.turn(events)
+    else link.to.iterate(events)
   }
   return [
     [40, deliver],
@@ -169,7 +169,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
       8,
       () => {
         world.nowMs += rng.below(60)
-        some().turn([{ type: 'tick' }])
+        some().iterate([{ type: 'tick' }])
       },
     ],
     [
@@ -246,14 +246,14 @@ function heal(world: ChainWorld, clients: Clients, membersMax: number): number {
       world.openSession(server)
       world.renewLease(server)
       world.tellConfig(server)
-      server.turn([{ type: 'tick' }])
+      server.iterate([{ type: 'tick' }])
     }
     for (let i = 0; i < 4; i++) settle(world)
     for (const server of world.servers) while (server.reports.length > 0) world.deliverReport(server)
     allowedChanges(world, { leaves: false, membersMax })[0]?.apply()
     const head = world.config.members[0]
     if (round % 5 === 0 && head !== undefined) {
-      for (const event of clients.retryAll()) world.server(head.server).turn([event])
+      for (const event of clients.retryAll()) world.server(head.server).iterate([event])
     }
     if (isWhole(world, clients, membersMax)) {
       checkHealed(world, clients)
@@ -318,7 +318,7 @@ function checkHealed(world: ChainWorld, clients: Clients): void {
       items.every(({ key, version }) => committed.stateAt(key, committed.length)?.version === version)
     if (!same) throw new Violation(`${id} holds other keys than were committed`)
     const before = clients.waiting
-    server.turn([clients.strongRead()])
+    server.iterate([clients.strongRead()])
     if (clients.waiting > before) throw new Violation(`${id} does not answer a read of clean keys at once`)
   }
 }

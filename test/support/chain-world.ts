@@ -173,7 +173,7 @@ export class ChainWorld {
   watcher: Watcher | null = null
   onEffect: ((server: ChainServer, effect: Effect) => void) | null = null
   /** Called at the end of each iteration of a server. */
-  onTurn: ((server: ChainServer) => void) | null = null
+  onIteration: ((server: ChainServer) => void) | null = null
   nowMs = 1000
   /** Snapshots that replicas have begun to receive. */
   snapshots = 0
@@ -230,7 +230,7 @@ export class ChainWorld {
     const { replica } = server
     if (replica !== null && !this.#siblings)
       checkLinks(replica, (name) => this.server(asServerId(name)).replica)
-    this.onTurn?.(server)
+    this.onIteration?.(server)
   }
 
   // The network.
@@ -259,8 +259,8 @@ export class ChainWorld {
   breakLink(a: ChainServer, b: ChainServer): void {
     this.note(() => `link ${a.id} ${b.id} breaks`)
     for (const queue of [this.link(a, b), this.link(b, a)]) queue.length = this.rng.below(queue.length + 1)
-    a.turn([{ type: 'peer-down', server: b.id }])
-    b.turn([{ type: 'peer-down', server: a.id }])
+    a.iterate([{ type: 'peer-down', server: b.id }])
+    b.iterate([{ type: 'peer-down', server: a.id }])
   }
 
   // Disks.
@@ -274,7 +274,7 @@ export class ChainWorld {
 
   tellSynced(server: ChainServer): void {
     const synced = server.synced.shift()
-    if (synced !== undefined) server.turn([synced])
+    if (synced !== undefined) server.iterate([synced])
   }
 
   flushStore(server: ChainServer): void {
@@ -282,7 +282,7 @@ export class ChainWorld {
     server.store.flush()
     const events: ReplicaEvent[] = []
     for (; server.flushes > 0; server.flushes--) events.push({ type: 'store-flushed' })
-    if (events.length > 0) server.turn(events)
+    if (events.length > 0) server.iterate(events)
   }
 
   /** Drops the front of the log that the store has flushed, as the runtime does. */
@@ -332,13 +332,13 @@ export class ChainWorld {
   expireLease(server: ChainServer): void {
     if (!server.leased) return
     server.leased = false
-    server.turn([{ type: 'lease', untilMs: asMillis(0) }])
+    server.iterate([{ type: 'lease', untilMs: asMillis(0) }])
   }
 
   renewLease(server: ChainServer): void {
     if (server.leased || server.expired || !server.up) return
     server.leased = true
-    server.turn([{ type: 'lease', untilMs: FOREVER }])
+    server.iterate([{ type: 'lease', untilMs: FOREVER }])
   }
 
   /** The coordinator ends a session whose lease has run out. The server hears of it with its next session. */
@@ -352,7 +352,7 @@ export class ChainWorld {
   }
 
   tellSessionLost(server: ChainServer): void {
-    if (server.expired) server.turn([{ type: 'session-lost' }])
+    if (server.expired) server.iterate([{ type: 'session-lost' }])
   }
 
   openSession(server: ChainServer): void {
@@ -360,7 +360,7 @@ export class ChainWorld {
     server.incarnation = asIncarnation(server.incarnation + 1)
     server.expired = false
     server.leased = true
-    server.turn([
+    server.iterate([
       { type: 'incarnation', incarnation: server.incarnation },
       { type: 'lease', untilMs: FOREVER },
     ])
@@ -381,7 +381,7 @@ export class ChainWorld {
 
   /** A watch fires: it brings the newest configuration, or one that was the newest a moment ago. */
   tellConfig(server: ChainServer, config = this.config): void {
-    server.turn([{ type: 'config', config }])
+    server.iterate([{ type: 'config', config }])
   }
 }
 

@@ -83,13 +83,13 @@ export class ScenarioWorld {
       case 'cluster':
         return this.#cluster(words)
       case 'write':
-        return this.#turn(first, this.#write(words.slice(1)))
+        return this.#iterate(first, this.#write(words.slice(1)))
       case 'read':
       case 'scan':
-        return this.#turn(first, this.#read(verb, words.slice(1)))
+        return this.#iterate(first, this.#read(verb, words.slice(1)))
       case 'return': {
         const [, key = '', by = ''] = words
-        return this.#turn(first, { type: 'returned', key: asKey(key), holder: holderOf(by) })
+        return this.#iterate(first, { type: 'returned', key: asKey(key), holder: holderOf(by) })
       }
       case 'deliver':
         return this.#deliver(words)
@@ -99,7 +99,7 @@ export class ScenarioWorld {
         const [by, of] = [this.#server(first), this.#server(words[1])]
         const unreadable = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
         this.#running.link(of, by).length = 0
-        return this.#turn(first, { type: 'peer-down', server: of.id, unreadable })
+        return this.#iterate(first, { type: 'peer-down', server: of.id, unreadable })
       }
       case 'sync':
         for (const server of this.#named(words)) {
@@ -120,7 +120,7 @@ export class ScenarioWorld {
         return
       case 'tick':
         this.#running.nowMs += Number(first)
-        for (const server of this.#named(words.slice(1))) server.turn([{ type: 'tick' }])
+        for (const server of this.#named(words.slice(1))) server.iterate([{ type: 'tick' }])
         return
       case 'wait':
         this.#running.nowMs += Number(first)
@@ -145,10 +145,10 @@ export class ScenarioWorld {
       case 'lease-until': {
         const server = this.#server(first)
         const untilMs = asMillis(this.#running.nowMs + server.clockOffset + Number(words[1]))
-        return this.#turn(first, { type: 'lease', untilMs })
+        return this.#iterate(first, { type: 'lease', untilMs })
       }
       case 'disk-fails':
-        return this.#turn(first, { type: 'storage-failed', reason: 'no space left' })
+        return this.#iterate(first, { type: 'storage-failed', reason: 'no space left' })
       case 'settle':
         return this.#settle()
       case 'show':
@@ -159,8 +159,8 @@ export class ScenarioWorld {
     }
   }
 
-  #turn(name: string | undefined, event: ReplicaEvent): void {
-    this.#server(name).turn([event])
+  #iterate(name: string | undefined, event: ReplicaEvent): void {
+    this.#server(name).iterate([event])
   }
 
   /**
@@ -191,7 +191,7 @@ export class ScenarioWorld {
     const link = { from: source, to: target, messages: this.#running.link(source, target) }
     const events = this.#running.take(link, count === undefined ? link.messages.length : Number(count))
     if (events.length === 0) this.#lines.push(`nothing is on the way from ${from} to ${to}`)
-    else target.turn(events)
+    else target.iterate(events)
   }
 
   /**
@@ -230,7 +230,7 @@ export class ScenarioWorld {
         ({ up, log, synced, flushes }) => up && log.unsynced + synced.length + flushes > 0,
       )
       if (busy.length === 0 && unsynced.length === 0) break
-      for (const link of busy) link.to.turn(world.take(link, link.messages.length))
+      for (const link of busy) link.to.iterate(world.take(link, link.messages.length))
       for (const server of unsynced) {
         if (server.log.unsynced > 0) world.sync(server)
         while (server.synced.length > 0) world.tellSynced(server)

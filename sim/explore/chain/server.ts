@@ -277,16 +277,16 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
     const { log, store } = this
     switch (event.type) {
       case 'step':
-        return this.turn([event.event])
+        return this.iterate([event.event])
       case 'sync': {
         log.syncNext()
         const durable = log.durableEvent()
-        return durable === null ? undefined : this.turn([durable])
+        return durable === null ? undefined : this.iterate([durable])
       }
       case 'flush-store':
         store.seal()
         store.flushSealed()
-        for (; this.flushes > 0; this.flushes--) this.turn([{ type: 'store-flushed' }])
+        for (; this.flushes > 0; this.flushes--) this.iterate([{ type: 'store-flushed' }])
         return
       case 'crash':
         if (!this.#options.restarts) log.forget(0)
@@ -300,12 +300,12 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
       }
       case 'new-session':
         this.incarnation = asIncarnation(this.incarnation + 1)
-        this.turn([{ type: 'session-lost' }])
-        this.turn([{ type: 'incarnation', incarnation: this.incarnation }])
-        return this.turn([{ type: 'lease', untilMs: FOREVER }])
+        this.iterate([{ type: 'session-lost' }])
+        this.iterate([{ type: 'incarnation', incarnation: this.incarnation }])
+        return this.iterate([{ type: 'lease', untilMs: FOREVER }])
       case 'time':
         this.nowMs += event.ms
-        return this.turn([{ type: 'tick' }])
+        return this.iterate([{ type: 'tick' }])
       default:
         return event satisfies never
     }
@@ -317,7 +317,7 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
       told = log.lastPosition
       if (this.#options.durability === 'sync') log.onSynced(told)
       const durable = log.durableEvent(told)
-      if (durable !== null && durable.position.seq > replica.walDurable) this.turn([durable])
+      if (durable !== null && durable.position.seq > replica.walDurable) this.iterate([durable])
     }
   }
 
