@@ -27,7 +27,9 @@ export interface Messages<Message> {
   unpack(message: ReplicaMessage): Message
 }
 
-/** Declares messages that travel in the protocol's own bytes. `decode` throws `CodecError` for other bytes. */
+/**
+ * Declares messages that travel in the protocol's own bytes. `decode` throws `CodecError` for other bytes.
+ */
 export const encodedMessages = <Message>(
   encode: (message: Message) => Uint8Array,
   decode: (payload: Uint8Array) => Message,

@@ -1,6 +1,7 @@
 /**
  * Encodes messages between data servers. One payload is for all chains that two servers share. It has its
- * family, and then for each message the chain, the kind and the fields. A chain's messages begin with the epoch.
+ * family, and then for each message the chain, the kind and the fields. A chain's messages begin with the
+ * epoch.
  */
 
 import { configFromJson, configToJson } from '../chain-config.ts'
@@ -74,7 +75,8 @@ const KIND = {
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
- * Encodes the messages of an iteration for one server, for any chains, into as many payloads as the receiver needs.
+ * Encodes the messages of an iteration for one server, for any chains, into as many payloads as the receiver
+ * needs.
  */
 export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)

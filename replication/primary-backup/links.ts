@@ -34,8 +34,8 @@ export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
 }
 
 /**
- * Makes the primary's replica as one link sees it. Its downstream end and its position in a chain of two belong
- * to the link. Everything else is shared.
+ * Makes the primary's replica as one link sees it. Its downstream end and its position in a chain of two
+ * belong to the link. Everything else is shared.
  */
 function newLink(replica: Replica): Replica {
   const link: Replica = Object.create(replica)
@@ -58,9 +58,9 @@ export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: Lin
 
 /**
  * Finds the newest position of this log that a log which ends at `last` may also contain. All logs contain
- * the first entries of an epoch's primary, so both ends find the position where they differ within a few rounds,
- * and drop nothing that both have (Raft §5.3 backs up by terms in the same way). Common entries may be
- * committed. If a backup dropped them and then became the primary, they would be lost.
+ * the first entries of an epoch's primary, so both ends find the position where they differ within a few
+ * rounds, and drop nothing that both have (Raft §5.3 backs up by terms in the same way). Common entries may
+ * be committed. If a backup dropped them and then became the primary, they would be lost.
  */
 export function meetingPoint(log: Log, last: Position): Position {
   for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {

@@ -14,8 +14,8 @@ import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 
 /**
- * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a lease
- * has not been replaced.
+ * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a
+ * lease has not been replaced.
  */
 export interface Round {
   readonly query: number

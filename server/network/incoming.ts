@@ -114,7 +114,9 @@ export class Incoming {
     if (!principal.member) throw noMember(principal)
   }
 
-  /** Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it. */
+  /**
+   * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
+   */
   requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
     // Messages of servers have wider bounds, so those of a user are refused without being decoded.
     if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)

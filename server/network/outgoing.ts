@@ -1,6 +1,6 @@
 /**
- * Gathers the messages of an iteration by receiver, encodes them and sends them. Each receiver gets one payload, or
- * several where one would get too long.
+ * Gathers the messages of an iteration by receiver, encodes them and sends them. Each receiver gets one
+ * payload, or several where one would get too long.
  */
 
 import type { ServerMessage } from '../../protocol/client-messages.ts'
