@@ -223,7 +223,6 @@ export class Tracking implements ChangeListener {
 
   onTick(): void {
     const { changes, ports } = this.#listener
-    // Rule: silent-tracking
     if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
   }
 

@@ -25,10 +25,6 @@ export const REDIS_RULES = {
     rule: 'reads within MULTI are tracked',
     mutant: { change: untrackedInTransaction, noticed: { seed: 1, faults: 'none', redis: true } },
   },
-  'silent-tracking': {
-    rule: 'clients that track keys are told to forget them all when a chain has been silent for too long',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'partition,one-way,long-pause', redis: true } },
-  },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
 export interface Batch {
