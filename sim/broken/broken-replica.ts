@@ -25,7 +25,7 @@ export function stepWithout(broken: BrokenReplica, replica: Replica, event: Repl
 const isVersionQuery = (event: ReplicaEvent): boolean =>
   event.type === 'message' && event.message.type === 'version-query'
 
-/** The lease lives for this one step. The real lease is put back afterwards. */
+/** The lease is valid for this one step. The real lease is put back afterwards. */
 function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'lease') return step(event)
   const { leaseUntil } = replica

@@ -23,12 +23,12 @@ import type { BrokenRule } from './rule.ts'
 export const CHAIN_RULES = {
   // Leases (ARCHITECTURE §5).
   'no-lease-check': {
-    rule: 'a replica answers strong reads by itself only while its lease lives',
+    rule: 'a replica answers strong reads by itself only while its lease is valid',
     replica: { ignoresLease: 'always' },
     mutant: { change: 'remove', noticed: { seed: 9 } },
   },
   'tail-without-lease': {
-    rule: 'a tail answers version queries only while its lease lives',
+    rule: 'a tail answers version queries only while its lease is valid',
     replica: { ignoresLease: 'for-version-queries' },
     mutant: { change: 'remove', noticed: { seed: 26 } },
   },

@@ -17,7 +17,7 @@ export interface BrokenRule {
   readonly replica?: BrokenReplica
   readonly raft?: BrokenRaft
   readonly manager?: BrokenManager
-  /** The coordinators end a session while the lease that rests on it still lives. */
+  /** The coordinators end a session while the lease that rests on it is still valid. */
   readonly endsSessionsEarly?: true
   readonly mutant?: Mutation
 }

@@ -47,7 +47,7 @@ export class Queues {
     return this.#at(queue).rest
   }
 
-  /** Position of message 0 behind the first place; -1: there is none. */
+  /** Position of message 0 behind the first position; -1: there is none. */
   zeroAt(queue: number): number {
     return this.#at(queue).zeroAt
   }

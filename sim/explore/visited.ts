@@ -24,11 +24,11 @@ export class Visited {
   }
 
   has(state: Int32Array): boolean {
-    return this.#high[this.#placeOf(lowOf(state), highOf(state))] !== 0
+    return this.#high[this.#bucketOf(lowOf(state), highOf(state))] !== 0
   }
 
-  /** The place of the fingerprint, or the free place where it belongs. */
-  #placeOf(low: number, high: number): number {
+  /** The bucket of the fingerprint, or the free bucket where it belongs. */
+  #bucketOf(low: number, high: number): number {
     const mask = this.#low.length - 1
     let at = (low ^ Math.imul(high, 0x27d4eb2f)) & mask
     while (this.#high[at] !== 0 && (this.#high[at] !== high || this.#low[at] !== low)) at = (at + 1) & mask
@@ -36,7 +36,7 @@ export class Visited {
   }
 
   #put(low: number, high: number): boolean {
-    const at = this.#placeOf(low, high)
+    const at = this.#bucketOf(low, high)
     if (this.#high[at] !== 0) return false
     this.#low[at] = low
     this.#high[at] = high
@@ -54,7 +54,7 @@ export class Visited {
 }
 
 const lowOf = (state: Int32Array): number => hash(state, 0x9e3779b9, 0xcc9e2d51, 0x1b873593)
-/** The result is never 0, which marks a free place. */
+/** The result is never 0, which marks a free bucket. */
 const highOf = (state: Int32Array): number => hash(state, 0x7f4a7c15, 0x85ebca6b, 0xc2b2ae35) || 1
 
 /** Hashes whole words by Murmur3. */

@@ -29,7 +29,7 @@ interface Chain {
 
 /**
  * Checks the properties of a chain over all its replicas and all time. It is called after each step, or each
- * turn, of a server, and looks only at what that can have changed.
+ * iteration, of a server, and looks only at what that can have changed.
  */
 export class ChainObserver {
   /** Is told each entry when the first replica calls it committed. */
@@ -92,7 +92,7 @@ export class ChainObserver {
         over,
         server,
         () =>
-          `the session of incarnation ${incarnation} has expired, its lease on ${replica.chain} lives for another ` +
+          `the session of incarnation ${incarnation} has expired, its lease on ${replica.chain} is valid for another ` +
           `${Math.round(replica.leaseUntil - (view?.nowMs() ?? 0))} ms`,
       )
     }
@@ -139,7 +139,7 @@ export class ChainObserver {
 
   // Checks.
 
-  /** Called after a step, or a turn, of this server. */
+  /** Called after a step, or an iteration, of this server. */
   look(server: ServerView): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }

@@ -107,8 +107,8 @@ export class RaftObserver {
   }
 
   /**
-   * Within one incarnation a term never goes back, and the vote in a term never changes. Across lives, a vote
-   * that was never sent may be lost.
+   * Within one incarnation a term never goes back, and the vote in a term never changes. Across restarts, a
+   * vote that was never sent may be lost.
    */
   #checkPromises(name: string, seen: Seen, raft: Raft): void {
     must('ElectionSafety', raft.term >= seen.term, name, () => `term ${raft.term} after term ${seen.term}`)

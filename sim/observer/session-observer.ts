@@ -13,7 +13,7 @@ import type { ReplyHeader, WatcherEvent } from '../../protocol/zookeeper/records
 import { must } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
-/** Questions of a session's observer about the committed tree. */
+/** What a session's observer asks about the committed tree. */
 export interface TreeHistory {
   /** Newest committed change. */
   readonly zxid: number
@@ -221,7 +221,7 @@ export class SessionObserver {
   }
 
   /** SessionFifo: replies come in the order of the requests. */
-  inTurn(next: Sent | undefined, xid: number): asserts next is Sent {
+  inOrder(next: Sent | undefined, xid: number): asserts next is Sent {
     must(
       'SessionFifo',
       next?.xid === xid,
@@ -303,7 +303,7 @@ class ObservedConnection {
     if (header.xid < 0) return
     this.#observer.replied(header)
     const next = this.#sent.shift()
-    this.#observer.inTurn(next, header.xid)
+    this.#observer.inOrder(next, header.xid)
     const { request } = next
     let stat: StatSeen | null = null
     if (

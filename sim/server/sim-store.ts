@@ -10,8 +10,8 @@ import { ForgetfulStore, type StoreBatch, type StoreWrite } from './forgetful-st
 const BATCH_DELAY_MS = 5_000
 
 /**
- * A clean store on a simulated disk: batches are written in virtual time, one after the other. It outlives
- * the lives of its process.
+ * A clean store on a simulated disk: batches are written in virtual time, one after the other. It survives
+ * restarts of its process.
  */
 export class SimStore extends ForgetfulStore implements DurableStore {
   readonly #disk: SimDisk

@@ -28,7 +28,7 @@ function atVersion(cell: Cell, version: number): Cell | null {
 }
 
 /**
- * The cell after a write. Versions of a key only grow, because they are places in the log of its chain.
+ * The cell after a write. Versions of a key only grow, because they are positions in the log of its chain.
  *
  * @param version - undefined: unknown.
  * @returns null where the version is impossible.

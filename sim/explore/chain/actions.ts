@@ -26,7 +26,7 @@ export const code = (kind: number, a = 0, b = 0): number => (kind << 16) | (a <<
 
 /**
  * Numbers the thing to which an action belongs, with at most four servers: a link (4 x from + to), a disk (in
- * the places of links from a server to itself), a watch (from 16 on), the end of a session (from 20 on) or
+ * the numbers of links from a server to itself), a watch (from 16 on), the end of a session (from 20 on) or
  * the manager (24).
  */
 export function thingOf(action: number): number {

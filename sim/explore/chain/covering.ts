@@ -19,7 +19,7 @@
  * After each step the second state can still do what the first can. However, the second state itself must not
  * be the reason to skip the state that its own hold in step 4 leads to. So a state *covers* another one only
  * where the same thing comes first in both. Then that hold leads to a state that was visited, or to one that
- * is covered by a state in which the same thing comes first, one place further on, so step 4 ends.
+ * is covered by a state in which the same thing comes first, one position further on, so step 4 ends.
  *
  * Invariants do not look at holds, rounds or ended reads, and neither does the question of what heals. So
  * nothing that is checked is lost. Only the number of steps to it may grow, by the holds.
@@ -55,8 +55,8 @@ export class Covering {
     const readless = withoutEndedReads(checked)
     const order = held === 0 ? [] : things(state)
     const first = firstOf(order, held)
-    for (const judge of readless === checked ? [checked] : [checked, readless]) {
-      other[checkAt] = judge
+    for (const record of readless === checked ? [checked] : [checked, readless]) {
+      other[checkAt] = record
       for (let times = (budget & TIMES_MASK) >> TIMES; times <= TIMES_MAX; times++) {
         other[budgetAt] = (budget & ~TIMES_MASK) | (times << TIMES)
         // Tries every subset of the held things, the whole set included.

@@ -50,7 +50,7 @@ export class ChainModel implements Model {
   readonly #possible: Possible
   readonly #prefixes: Prefixes
   readonly #coordinator: Coordinator
-  readonly #judge = new Checker()
+  readonly #checker = new Checker()
   readonly #covering: Covering
   readonly #steps: Steps
   readonly #initial: Int32Array
@@ -85,7 +85,7 @@ export class ChainModel implements Model {
       locals: this.#locals,
       queues: this.#queues,
       coordinator: this.#coordinator,
-      judge: this.#judge,
+      checker: this.#checker,
     }
     this.#possible = new Possible(parts)
     this.#prefixes = new Prefixes(parts)
@@ -93,7 +93,7 @@ export class ChainModel implements Model {
       row: this.#row,
       holds: this.#scope.holds ?? 0,
       things: (state) => this.#possible.progress(state).map(thingOf),
-      withoutEndedReads: (checked) => this.#judge.withoutEndedReads(checked),
+      withoutEndedReads: (checked) => this.#checker.withoutEndedReads(checked),
     })
     this.#steps = new Steps(parts, this.#possible, this.#packets)
     this.#initial = this.#begin()
@@ -123,7 +123,7 @@ export class ChainModel implements Model {
     const state = this.#steps.next
     for (let i = 0; i < this.#count; i++) state[i] = this.#locals.root(i)
     state[this.#row.treeAt] = this.#coordinator.intern({ config, servers, reports: [] })
-    state[this.#row.checkAt] = this.#judge.begin(writes)
+    state[this.#row.checkAt] = this.#checker.begin(writes)
     state[this.#row.budgetAt] =
       (crashes << CRASHES) |
       (partitions << PARTITIONS) |

@@ -21,18 +21,20 @@ export type ServerStates = LocalStates<ServerNode, ServerEvent, ServerEffects, S
 /** Everything that the numbers in a row stand for. */
 export interface ChainParts {
   readonly scope: ChainScope
-  /** True: where a lease would run out, the coordinator ends the session at once, and the lease lives on. */
+  /**
+   * True: where a lease would run out, the coordinator ends the session at once, and the lease stays valid.
+   */
   readonly endsSessionsEarly: boolean
   readonly ids: readonly ServerId[]
   readonly row: Row
   readonly locals: ServerStates
   readonly queues: Queues
   readonly coordinator: Coordinator
-  readonly judge: Checker
+  readonly checker: Checker
 }
 
 interface ServerIncarnations {
-  readonly lives: readonly number[]
+  readonly incarnations: readonly number[]
   readonly named: readonly boolean[]
 }
 
@@ -40,7 +42,7 @@ interface ServerIncarnations {
 export class Possible {
   readonly #parts: ChainParts
   readonly #row: Row
-  readonly #places: (ServerIncarnations | undefined)[] = []
+  readonly #serversByTree: (ServerIncarnations | undefined)[] = []
 
   constructor(parts: ChainParts) {
     this.#parts = parts
@@ -56,7 +58,7 @@ export class Possible {
     const progress = this.progress(state)
     const quiet = progress.length === 0
     const actions = this.#parts.scope.holds === null ? progress : this.#inOrder(state, progress)
-    const { writes, reads } = this.#parts.judge.record(at(state, this.#row.checkAt))
+    const { writes, reads } = this.#parts.checker.record(at(state, this.#row.checkAt))
     const budget = at(state, this.#row.budgetAt)
     for (let i = 0; i < this.#row.servers; i++) {
       const server = this.#server(state, i)
@@ -121,7 +123,8 @@ export class Possible {
 
   #isRegistered(state: Int32Array, server: number): boolean {
     return (
-      this.#placesOf(at(state, this.#row.treeAt)).lives[server] === this.#server(state, server).incarnation
+      this.#serversOf(at(state, this.#row.treeAt)).incarnations[server] ===
+      this.#server(state, server).incarnation
     )
   }
 
@@ -129,14 +132,16 @@ export class Possible {
    * Reads from the coordinator's state which incarnation of each server is registered, and whether the
    * configuration names it.
    */
-  #placesOf(tree: number): ServerIncarnations {
-    const known = this.#places[tree]
+  #serversOf(tree: number): ServerIncarnations {
+    const known = this.#serversByTree[tree]
     if (known !== undefined) return known
     const { config, servers } = this.#parts.coordinator.tree(tree)
-    const lives = this.#parts.ids.map((id) => servers.find(({ server }) => server === id)?.incarnation ?? -1)
-    const places = { lives, named: this.#parts.ids.map((id) => namesServer(config, id)) }
-    this.#places[tree] = places
-    return places
+    const incarnations = this.#parts.ids.map(
+      (id) => servers.find(({ server }) => server === id)?.incarnation ?? -1,
+    )
+    const found = { incarnations, named: this.#parts.ids.map((id) => namesServer(config, id)) }
+    this.#serversByTree[tree] = found
+    return found
   }
 
   /** A session ends only after its lease (ARCHITECTURE §5). */
@@ -147,14 +152,14 @@ export class Possible {
   /** Whether the newest configuration names the server, or the one that the server knows. */
   #isConcerned(state: Int32Array, server: number): boolean {
     return (
-      this.#server(state, server).named || this.#placesOf(at(state, this.#row.treeAt)).named[server] === true
+      this.#server(state, server).named || this.#serversOf(at(state, this.#row.treeAt)).named[server] === true
     )
   }
 
   /** The reason why the chain is not whole or a client is not answered; null: there is none. */
   unfinished(state: Int32Array): string | null {
     const tree = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
-    const record = this.#parts.judge.record(at(state, this.#row.checkAt))
+    const record = this.#parts.checker.record(at(state, this.#row.checkAt))
     return unfinished(tree, record, new Map(this.#parts.ids.map((id, i) => [id, this.#server(state, i)])))
   }
 }

@@ -1,4 +1,6 @@
-/** The state of a chain as a row of numbers: servers, links, coordinator, judge, budgets, and held things. */
+/**
+ * The state of a chain as a row of numbers: servers, links, coordinator, checker, budgets, and held things.
+ */
 
 /** The budgets that are left, in four bits each, and the servers that have lost their lease. */
 export const CRASHES = 0
@@ -14,14 +16,14 @@ export const TIMES_MAX = 6
 
 export const at = (state: Int32Array, index: number): number => state[index] ?? 0
 
-/** Places of everything in the row. Server i is at place i. */
+/** Positions of everything in the row. Server i is at position i. */
 export class Row {
   readonly servers: number
   readonly width: number
   readonly treeAt: number
   readonly checkAt: number
   readonly budgetAt: number
-  /** Place of the held things, with a bit for each. */
+  /** Position of the held things, with a bit for each. */
   readonly heldAt: number
   readonly holdsLeftAt: number
 

@@ -7,7 +7,7 @@ export interface ChainScope {
   /** Number of crashes. */
   readonly crashes: number
   /**
-   * Number of leases that may run out while the server lives. The server is then cut off from the
+   * Number of leases that may run out while the server is alive. The server is then cut off from the
    * coordinator.
    */
   readonly partitions: number

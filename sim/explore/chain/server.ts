@@ -83,7 +83,7 @@ export interface ServerSummary {
   readonly named: boolean
   readonly serving: boolean
   readonly leased: boolean
-  /** The server would give a write a place in the log. */
+  /** The server would give a write a position in the log. */
   readonly takesWrites: boolean
   /** The server would not refuse a strong read. */
   readonly takesReads: boolean

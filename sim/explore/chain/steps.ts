@@ -219,7 +219,7 @@ export class Steps {
   }
 
   #write(server: number): void {
-    const { id, write } = this.#parts.judge.sendWrite(this.#checked)
+    const { id, write } = this.#parts.checker.sendWrite(this.#checked)
     this.#checked = id
     const value = Uint8Array.of(write)
     this.#step(server, `write ${write}`, {
@@ -232,7 +232,7 @@ export class Steps {
   }
 
   #read(server: number): void {
-    const { id, request } = this.#parts.judge.sendRead(this.#checked)
+    const { id, request } = this.#parts.checker.sendRead(this.#checked)
     this.#checked = id
     this.#step(server, `read ${request}`, {
       type: 'read',
@@ -249,7 +249,7 @@ export class Steps {
   #crash(server: number): void {
     const { waiting } = this.#server(server)
     this.#do(server, 'crash', { type: 'crash' })
-    this.#checked = this.#parts.judge.lose(this.#checked, (one) => waiting.includes(one))
+    this.#checked = this.#parts.checker.lose(this.#checked, (one) => waiting.includes(one))
     for (let other = 0; other < this.#count; other++) {
       if (other === server) continue
       this.next[this.#parts.row.link(other, server)] = 0
@@ -293,18 +293,18 @@ export class Steps {
   }
 
   #onEffect(server: number, effect: ServerEffects['others'][number]): void {
-    const { coordinator, judge } = this.#parts
+    const { coordinator, checker } = this.#parts
     switch (effect.type) {
       case 'report':
         this.#tree = coordinator.report(this.#tree, effect.report)
         return
       case 'reply':
-        this.#checked = judge.reply(this.#checked, effect.request, effect.result)
+        this.#checked = checker.reply(this.#checked, effect.request, effect.result)
         return
       case 'to-chain':
         throw new Broken(`there is no chain ${effect.chain}`)
       case 'committed': {
-        const { id, isNew } = judge.committed(this.#checked, effect.entry)
+        const { id, isNew } = checker.committed(this.#checked, effect.entry)
         this.#checked = id
         if (isNew) this.#checkDurable(server, effect.entry)
         return
@@ -337,6 +337,6 @@ export class Steps {
   }
 
   #seen(server: number, commit: number): void {
-    this.#checked = this.#parts.judge.seen(this.#checked, this.#id(server), commit)
+    this.#checked = this.#parts.checker.seen(this.#checked, this.#id(server), commit)
   }
 }

@@ -10,12 +10,12 @@ type Servers = ReadonlyMap<ServerId, ServerSummary>
 /** The reason why the chain is not whole or a client is not answered; null: there is none. */
 export function unfinished(tree: Tree, record: Record, servers: Servers): string | null {
   const { config } = tree
-  const lives = ({ server, incarnation }: Member) =>
+  const isAlive = ({ server, incarnation }: Member) =>
     servers.get(server)?.up === true &&
     tree.servers.some((one) => one.server === server && one.incarnation === incarnation)
   // The chain is down, and only a restart or a new session can help. A member that runs without a session
   // does not count: the manager cannot tell it from a dead one.
-  if (!config.members.some((member) => member.serving && lives(member))) return null
+  if (!config.members.some((member) => member.serving && isAlive(member))) return null
   if (config.joining !== null) return `${config.joining.server} joins`
   for (const member of config.members) {
     const server = servers.get(member.server)

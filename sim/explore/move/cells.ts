@@ -1,4 +1,4 @@
-/** A state as a row of numbers, whose places have names. */
+/** A state as a row of numbers, whose cells have names. */
 export class Cells {
   row = new Int32Array(0)
 

@@ -105,7 +105,7 @@ export class Chains {
       durability: powerCuts > 0 ? 'memory' : 'sync',
       restarts: powerCuts > 0,
       // Committed entries are forgotten at once, unless the move needs them. A head that has started again
-      // does not know what the move needs, so it could never answer a question that is repeated then.
+      // does not know what the move needs, so it could never answer a request that is repeated then.
       limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
       broken: {},
       packets: this.#packets,

@@ -15,7 +15,7 @@ export const countOf = (found: Versioned | null): Count => ({
 })
 
 /**
- * Judges one key, which is incremented by one client at a time. Its history is linearizable if no answer is
+ * Checks one key, which is incremented by one client at a time. Its history is linearizable if no answer is
  * below one that was given before the request began, or above the number of increments.
  */
 export class Counter {

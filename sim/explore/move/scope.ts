@@ -12,7 +12,7 @@ export interface MoveScope {
   readonly writes: number
   /** Strong reads that ask another server. Those that are answered at once are always checked. */
   readonly reads: number
-  /** Number of times that a client tries again although its server lives. The old try may still arrive. */
+  /** Number of times that a client tries again although its server is alive. The old try may still arrive. */
   readonly retries: number
   /** Members that die for good. The last one of a chain does not. */
   readonly crashes: number
