@@ -1,6 +1,8 @@
 import type { Socket } from 'node:net'
 
-/** Counts the connections of each address, so that one alone cannot take all that a listener has to give. */
+/**
+ * Counts the connections of each IP address, so that one address cannot use all connections of a listener.
+ */
 export class AddressCounts {
   readonly #max: number
   readonly #allMax: number
@@ -8,9 +10,9 @@ export class AddressCounts {
   #all = 0
 
   /**
-   * @param max - for one address. In IPv6, one customer gets a network of 64 bits, which counts as one
-   * address.
-   * @param allMax - for all addresses together.
+   * @param max - the limit for one address. An IPv6 /64 network counts as one address, because one customer
+   * gets a whole network.
+   * @param allMax - the limit for all addresses together.
    */
   constructor(max: number, allMax = Number.POSITIVE_INFINITY) {
     this.#max = max
@@ -18,7 +20,8 @@ export class AddressCounts {
   }
 
   /**
-   * Counts a connection until it closes. @returns false if its address, or all together, have enough of them.
+   * Counts a connection until it closes. @returns false if the limit of its address, or the total limit, is
+   * reached.
    */
   admits(socket: Socket): boolean {
     const address = socket.remoteAddress ?? ''
@@ -27,7 +30,10 @@ export class AddressCounts {
     return true
   }
 
-  /** Counts one more until `leave`. @returns false if it is one too many; it is not counted then. */
+  /**
+   * Counts one more connection until `leave` is called. @returns false, and counts nothing, if a limit is
+   * reached.
+   */
   take(address: string): boolean {
     const network = networkOf(address)
     const count = (this.#counts.get(network) ?? 0) + 1
@@ -46,7 +52,7 @@ export class AddressCounts {
   }
 }
 
-/** Returns what one customer gets: an IPv4 address, or an IPv6 network of 64 bits. */
+/** Returns the unit to which limits apply: an IPv4 address, or the /64 network of an IPv6 address. */
 export function networkOf(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address

@@ -2,9 +2,9 @@ const FIRST_MS = 50
 const LAST_MS = 1000
 
 /**
- * Returns how long to wait before dial number `failures + 1`. After a first break that is nothing, because a
- * restarted peer is often back at once. Then it is 50 ms, doubled each time up to 1 s. A random half of it is
- * left out, so that a crowd of clients does not return in step.
+ * Returns the delay in ms before connection attempt number `failures + 1`. The first attempt has no delay,
+ * because a restarted peer is often back at once. Then the delay is 50 ms, and doubles each time up to 1 s.
+ * Jitter shortens it by up to half, so that many clients do not reconnect at the same moment.
  *
  * @param random - from 0 to below 1.
  */

@@ -1,4 +1,4 @@
-/** Makes the header `authorization` (RFC 7617) for clients of http listeners. */
+/** Builds the `Authorization` header (RFC 7617) for requests to our http listeners. */
 
 import { MEMBER } from '../protocol/access.ts'
 import type { Credentials } from './node-scram.ts'
@@ -6,6 +6,6 @@ import type { Credentials } from './node-scram.ts'
 export const basicAuthorization = ({ user, password }: Credentials): string =>
   `Basic ${Buffer.from(`${user}:${password}`, 'utf8').toString('base64')}`
 
-/** The header for processes of the cluster and the operator's tools. */
+/** Returns the header that the cluster's processes and the operator's tools send. */
 export const memberAuthorization = ({ httpPassword }: { readonly httpPassword: string }): string =>
   basicAuthorization({ user: MEMBER.name, password: httpPassword })

@@ -1,7 +1,7 @@
 /**
- * Recognises clients by their certificates where those take the place of a secret (`--tls-mutual` without
- * `--secret-file`). A certificate with OU=member belongs to a process of the cluster or to its operator. Any
- * other one belongs to a user, whose name is its CN.
+ * Authenticates clients by their TLS certificates, in a cluster that has no shared secret (`--tls-mutual`
+ * without `--secret-file`). A certificate with OU=member belongs to a process of the cluster or to its
+ * operator. Any other certificate belongs to a user, and its CN is the user's name.
  */
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -10,36 +10,38 @@ import { MEMBER, type Principal } from '../protocol/access.ts'
 import type { UserDirectory } from '../protocol/scram.ts'
 import { unitsOf } from './dial-socket.ts'
 
-/** The OU of all processes of a cluster. */
+/** The organizational unit (OU) in the certificates of all processes of a cluster. */
 export const MEMBER_UNIT = 'member'
 
 type Subject = Partial<Record<'OU' | 'CN', string | readonly string[]>>
 
 const isMembers = (subject: Subject): boolean => unitsOf(subject).includes(MEMBER_UNIT)
 
-/** Returns the subject of a verified certificate; null if the other side has shown none. */
+/**
+ * Returns the subject of the peer's certificate, or null if the peer has presented no verified certificate.
+ */
 const subjectShown = (socket: Socket): Subject | null =>
   socket instanceof TLSSocket && socket.authorized ? (socket.getPeerCertificate().subject ?? null) : null
 
-/** Whether the other side has shown a member's certificate, and it was verified. */
+/** Whether the peer has presented a verified certificate with OU=member. */
 export function isMembersSocket(socket: Socket): boolean {
   const subject = subjectShown(socket)
   return subject !== null && isMembers(subject)
 }
 
-/** @param pem - the certificate. */
+/** Whether a certificate, given in PEM, has OU=member. */
 export const isMembersCertificate = (pem: string | Uint8Array): boolean =>
   isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
 export class Certificates {
-  /** The users of the cluster. Null: only members may come in. */
+  /** The users of the cluster. If null, only members of the cluster may connect. */
   readonly users: UserDirectory | null
 
   constructor(users: UserDirectory | null) {
     this.users = users
   }
 
-  /** @returns who has dialled, or a text that says why this cluster does not know the caller. */
+  /** @returns the principal that the peer's certificate names, or the reason why the peer is refused. */
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
     if (subject === null) return 'has shown no certificate'

@@ -10,8 +10,7 @@ import type { Address } from '../protocol/transport.ts'
 import type { TlsOptions, TlsSource } from './tls-options.ts'
 
 /**
- * Contexts are kept, because reading certificates costs milliseconds and the same options are used again and
- * again.
+ * Caches TLS contexts, because parsing certificates takes milliseconds and the same options are used often.
  */
 const contexts = new WeakMap<TlsOptions, SecureContext>()
 
@@ -31,11 +30,11 @@ export function contextOf(options: TlsOptions): SecureContext {
 }
 
 /**
- * Dials. With TLS, the other side's certificate must be signed by the `ca` and bear the host's name or
- * address (RFC 9525). Otherwise the socket fails before anything is sent over it. Data written before the
- * connection is there wait for it.
+ * Opens a connection. With TLS, the server's certificate must be signed by the `ca` and contain the host's
+ * name or address (RFC 9525). Otherwise the socket fails before any data is sent. Data written before the
+ * connection is established is buffered.
  *
- * @param tls - null: no TLS.
+ * @param tls - null for a connection without TLS.
  */
 export function dialSocket({ host, port }: Address, tls: TlsSource | null): Socket {
   if (tls === null) return connect({ host, port, noDelay: true })
@@ -66,5 +65,8 @@ export const identityCheck =
 export const unitsOf = ({ OU = [] }: { readonly OU?: string | readonly string[] }): readonly string[] =>
   [OU].flat()
 
-/** The event after which data reach the other side, and it is the right one. */
+/**
+ * Returns the name of the event that a socket emits once it is connected and, with TLS, has verified the
+ * server.
+ */
 export const connectedEvent = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')

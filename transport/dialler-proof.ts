@@ -3,24 +3,27 @@ import { ScramClient, ScramError } from '../protocol/scram.ts'
 import { NODE_SCRAM, type Prover } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
-/** The hellos of both sides, which come before the proof. */
+/** The hello frames of both sides, which are exchanged before authentication. */
 export interface Hellos {
   readonly dialler: Hello
   readonly listener: Hello
 }
 
-/** Returns the hash that the proof covers, so that a changed name breaks the proof. */
+/**
+ * Returns the hash of both hellos. The SCRAM proof covers it, so authentication fails if a hello was changed
+ * in transit.
+ */
 export function bindingOf({ dialler, listener }: Hellos): Uint8Array {
   return NODE_SCRAM.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
 }
 
 interface DiallerProofEvents {
   onProved(): void
-  /** The other side refuses, and would do so next time, too. */
+  /** Authentication has failed, and a retry would fail too. */
   onRefused(reason: string): void
 }
 
-/** The dialler's part of the proof. It speaks first. */
+/** Runs SCRAM authentication for the side that opened the connection. This side sends the first message. */
 export class DiallerProof {
   readonly #prover: Prover
   readonly #connection: TcpConnection
@@ -43,7 +46,7 @@ export class DiallerProof {
     this.#connection.sendProof(this.#scram.first)
   }
 
-  /** @throws {FrameError} the frame is no part of a proof. */
+  /** @throws {FrameError} the frame is not a valid SCRAM message. */
   onFrame(payload: Uint8Array): void {
     try {
       this.#onText(new TextDecoder().decode(payload))

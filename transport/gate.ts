@@ -1,7 +1,7 @@
 /**
- * Lets only those in who can prove who they are (protocol/scram.ts). A wrong proof is answered late. While
- * several wrong proofs of one address wait for their answer, no further user may try from there. Servers of
- * the cluster still may, because nobody can guess their secret.
+ * Authenticates incoming connections with SCRAM (protocol/scram.ts). To slow down password guessing, the
+ * reply to a wrong proof is delayed. While too many such replies to one address are delayed, all users from
+ * that address are refused. Servers of the cluster are not, because their secret cannot be guessed.
  */
 
 import { MEMBER, type Principal } from '../protocol/access.ts'
@@ -14,14 +14,17 @@ import type { TcpConnection } from './tcp-connection.ts'
 
 export interface GateOptions {
   readonly users: UserDirectory
-  /** Unknown names get salts that are made with this key. It is the same at all servers of a cluster. */
+  /**
+   * The key from which fake salts for unknown user names are derived. All servers of a cluster have the same
+   * key.
+   */
   readonly unknownUsersKey: Uint8Array
   /** A wrong proof is answered after this long. Default: 1000. */
   readonly refusalMs?: number
 }
 
 const REFUSAL_MS = 1000
-/** Number of wrong proofs that may wait for one address (in IPv6: for one network). */
+/** Most delayed replies to wrong proofs for one address (in IPv6: for one network). */
 const WRONG_PER_ADDRESS_MAX = 16
 /** Longest user name that we repeat in the log. */
 const NAME_SHOWN = 64
@@ -31,7 +34,7 @@ interface GateCall {
   readonly hellos: Hellos
   /** The address without a port. */
   readonly address: string
-  /** Hears at once why somebody is not let in. The connection is closed later. */
+  /** Called at once with the reason why authentication has failed. The connection is closed later. */
   readonly onWrong: (reason: string) => void
 }
 
@@ -44,7 +47,7 @@ export class Gate {
     this.#options = options
   }
 
-  /** Begins to ask a peer that has sent its hello. */
+  /** Starts to authenticate a peer that has sent its hello. */
   ask(call: GateCall): GateVisit {
     return new GateVisit(this, call)
   }
@@ -54,7 +57,7 @@ export class Gate {
     return new ScramServer({ primitives: NODE_SCRAM, users, unknownUsersKey, binding: bindingOf(hellos) })
   }
 
-  /** False: some users are not known yet, so a proof that is wrong now may be right soon. */
+  /** Whether all users are known. If not, a proof that is refused now may be accepted soon. */
   get isComplete(): boolean {
     return this.#options.users.isComplete?.() ?? true
   }
@@ -63,7 +66,7 @@ export class Gate {
     return (this.#wrong.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
   }
 
-  /** Calls `answer` when the time is over. Hanging up does not make it come earlier. */
+  /** Calls `answer` after the delay for a wrong proof. Closing the connection does not shorten the delay. */
   delay(network: string, answer: () => void): void {
     this.#wrong.set(network, (this.#wrong.get(network) ?? 0) + 1)
     setTimeout(() => {
@@ -75,14 +78,14 @@ export class Gate {
   }
 }
 
-/** One connection at the gate. */
+/** The authentication of one connection. */
 export class GateVisit {
   readonly #gate: Gate
   readonly #call: GateCall
   readonly #network: string
   readonly #scram: ScramServer
   #waitsFor: 'first' | 'final' | 'nothing' = 'first'
-  /** Whether all users were known when this one was looked up. */
+  /** Whether all users were known when this connection's user was looked up. */
   #wasComplete = false
 
   constructor(gate: Gate, call: GateCall) {
@@ -93,8 +96,9 @@ export class GateVisit {
   }
 
   /**
-   * @returns the sender once it has proved who it is; `welcome` tells it so.
-   * @throws {FrameError} the frame is no part of a proof.
+   * @returns null until the peer is authenticated, and then its principal. `welcome` sends the last SCRAM
+   * message.
+   * @throws {FrameError} the frame is not a valid SCRAM message.
    */
   onFrame(payload: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
     try {

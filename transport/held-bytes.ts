@@ -1,18 +1,18 @@
-/** Keeps data for a remote in this process's memory. */
+/** A connection that buffers data in this process's memory. */
 export interface Holder {
   readonly heldBytes: number
-  /** Closes the connection. Its own events come later. */
+  /** Closes the connection. The resulting events are emitted later, not from inside this call. */
   giveUp(reason: string): void
 }
 
 /**
- * Bounds the memory that all connections of a listener hold together: incomplete payloads, and data that wait
- * to be read. Each connection has its own bound, but ten thousand times that bound is more than a machine
- * has. Above `bytesMax`, the connection that holds most is closed.
+ * Limits the memory that all connections of a listener use together, for incomplete payloads and for output
+ * that the peer has not read. Each connection has its own limit, but ten thousand times that limit is more
+ * than a machine has. Above `bytesMax`, the connection that uses the most memory is closed.
  */
 export class HeldBytes {
   readonly #bytesMax: number
-  /** Bytes at the last look. The kernel may have taken some since. */
+  /** The bytes that each connection buffered when it was last measured. Some may have been sent since. */
   readonly #holders = new Map<Holder, number>()
   #total = 0
 
@@ -20,12 +20,15 @@ export class HeldBytes {
     this.#bytesMax = bytesMax
   }
 
-  /** Sum of the last looks at each connection. */
+  /** The buffered bytes of all connections, as last measured. */
   get total(): number {
     return this.#total
   }
 
-  /** Updates the bytes of one connection. */
+  /**
+   * Measures one connection again. If the total exceeds the limit, closes the connections that buffer the
+   * most.
+   */
   look(holder: Holder): void {
     this.#note(holder)
     if (this.#total > this.#bytesMax) this.#relieve()

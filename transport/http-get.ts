@@ -15,8 +15,8 @@ interface HttpRequest extends Address {
 }
 
 /**
- * Uses a connection of its own, which ends with the answer. Fails as `http.get` does, with an error for
- * `httpFailureText`.
+ * Sends the request on a new connection, which is closed after the response. It fails as `http.get` does, and
+ * `httpFailureText` explains the error.
  */
 export function httpGet(
   { tls, authorization, ...where }: HttpRequest,
@@ -37,7 +37,7 @@ export function httpGet(
 
 /** Describes why a request got no answer. */
 export function httpFailureText(error: Error & { readonly code?: string }, tls: TlsOptions | null): string {
-  // A port that speaks TLS answers a plain request by hanging up, or with something that is not http.
+  // A TLS port answers a plain request by closing the connection, or with bytes that are not http.
   const mayBeTls = tls === null && /socket hang up|Expected HTTP|ECONNRESET/.test(error.message)
   return mayBeTls ? `${error.message}: if it speaks TLS, give --tls-ca` : tlsFailureText(error)
 }

@@ -12,9 +12,9 @@ import { TcpConnection } from './tcp-connection.ts'
 
 /** Events that the listener handles. */
 interface InboundEvents {
-  /** Returns why a connection with this hello must be refused; null: it may go on. */
+  /** Returns why a connection with this hello must be refused, or null to accept the hello. */
   refusalOf(hello: Hello): string | null
-  /** Returns why the sender may not use this name, now that it is known who it is; null: it may. */
+  /** Returns why the authenticated peer may not connect under the name in its hello, or null if it may. */
   refusalOfPrincipal(inbound: Inbound): string | null
   /** The connection was accepted, and payloads may follow. */
   onEntered(inbound: Inbound): void
@@ -35,15 +35,18 @@ interface InboundOptions {
   readonly held: HeldBytes
   /** Null: nobody has to authenticate. */
   readonly gate: Gate | null
-  /** Recognises clients by their certificates where there is no gate. Null: everybody is let in. */
+  /**
+   * Authenticates clients by their certificates if `gate` is null. If both are null, every client is
+   * accepted.
+   */
   readonly certificates: Certificates | null
   readonly events: InboundEvents
   readonly receiver: Pick<TransportEvents, 'onPayload'>
 }
 
 /**
- * Admits a connection that another node or a client has dialled. It may send payloads after its hello and, if
- * the listener asks for it, after a proof of who it is.
+ * A connection that another node or a client has opened to this node. The peer may send payloads after its
+ * hello and, if the listener requires it, after authentication.
  */
 export class Inbound {
   readonly connection: TcpConnection
@@ -70,7 +73,7 @@ export class Inbound {
     })
   }
 
-  /** The name in its hello; empty before the hello. */
+  /** The name in the peer's hello, or '' until the hello has arrived. */
   get peer(): string {
     return this.connection.hello?.from ?? ''
   }
@@ -79,12 +82,12 @@ export class Inbound {
     return this.#options.socket
   }
 
-  /** Whether the other side can be dialled. */
+  /** Whether the peer accepts connections too, as a server does. */
   get listens(): boolean {
     return this.connection.hello?.listens ?? false
   }
 
-  /** The sender, as soon as the connection was accepted. */
+  /** The identity and rights of the peer. Valid once the connection has been accepted. */
   get principal(): Principal {
     return this.#principal
   }
@@ -94,7 +97,7 @@ export class Inbound {
     const to = isNodeId(hello.from) ? hello.from : ''
     const auth = gate === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
-    // Answer a peer that is refused, too, so that its log can name this node and its versions.
+    // Send our hello even to a peer that we refuse, so that the peer can log this node's name and versions.
     this.connection.sendHello(own)
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)

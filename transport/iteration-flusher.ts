@@ -1,12 +1,14 @@
-/** Something that queues during an iteration of the event loop and writes at its end. */
+/**
+ * An object that queues output during an iteration of the event loop, and writes it when the iteration ends.
+ */
 interface Flushable {
   flush(): void
 }
 
 /**
- * Flushes, once per iteration of the event loop, everything that queued something in it. The end of an
- * iteration is `setImmediate`, which runs right after the callbacks of all readable sockets. So a lone
- * request waits for nothing, and a thousand share one write.
+ * Flushes all queued output once per iteration of the event loop. It uses `setImmediate`, which runs right
+ * after the callbacks of all readable sockets. So a single request is not delayed, and a thousand requests
+ * share one write.
  */
 export class IterationFlusher {
   #waiting: Flushable[] = []

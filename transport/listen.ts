@@ -5,10 +5,11 @@ import type { Address } from '../protocol/transport.ts'
 const BACKLOG = 1024
 
 /**
- * Begins to listen. Port 0 takes a free one.
+ * Starts to listen. Port 0 selects a free port.
  *
- * @param onError - hears of a single accept that fails later (too many open files), which harms nobody else.
- * @returns where it listens. Rejects as `listen` does (`EADDRINUSE`, `EACCES`).
+ * @param onError - called if accepting a connection fails later (too many open files). Other connections are
+ * not affected.
+ * @returns the bound address. Rejects as `listen` does (`EADDRINUSE`, `EACCES`).
  */
 export function listen(server: Server, address: Address, onError: (error: Error) => void): Promise<Address> {
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Connects to NATS brokers, for the transport and for others that speak NATS. */
+/** Connects to NATS brokers, for the nats transport and for other code that uses NATS. */
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
@@ -20,18 +20,18 @@ interface NatsConnectOptions {
   readonly url: string
   /** The name that the broker shows for the connection. */
   readonly name: string
-  /** Time for the first connection and for each later try. Default: 2000 ms. */
+  /** Timeout of each connection attempt. Default: 2000 ms. */
   readonly timeoutMs?: number
 }
 
 const TIMEOUT_MS = 2000
 
 /**
- * Connects to one of the brokers, and again to any of them whenever the connection is lost. Files with
- * credentials are read for each try, so that they can be replaced; those for TLS are read once.
+ * Connects to one of the brokers, and reconnects to any of them whenever the connection is lost. Credential
+ * files are read for each attempt, so that they can be replaced. TLS files are read once.
  *
  * @throws {StoreError} `BAD_ARGUMENT`: a bad URL, or a file that cannot be read. `CONNECTION_LOST`: no broker
- * answers there, or none admits us.
+ * answers there, or none accepts our credentials.
  */
 export async function connectNats(options: NatsConnectOptions): Promise<NatsConnection> {
   const found = parseNatsUrl(options.url)
@@ -42,8 +42,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     timeout: options.timeoutMs ?? TIMEOUT_MS,
     maxReconnectAttempts: -1,
     ignoreAuthErrorAbort: true,
-    // The delay is short, so that a broker's restart is hardly felt, and random, so that a cluster does not
-    // return in step.
+    // The delay is short, so that a broker's restart causes only a short pause. It is random, so that the
+    // nodes do not all reconnect at the same moment.
     reconnectDelayHandler: () => 50 + Math.random() * 200,
     pingInterval: 10_000,
     ...authenticatorOf(found),
@@ -79,7 +79,7 @@ function authenticatorOf({ user, password, token, files = {} }: NatsServers): {
   return { authenticator: usernamePasswordAuthenticator(user, password) }
 }
 
-/** Reads the file now, so that a wrong path is reported at once, and again for every try to connect. */
+/** Reads the file now, so that a wrong path is reported at once, and again for every connection attempt. */
 function reading(path: string, make: (bytes: Uint8Array) => Authenticator): { authenticator: Authenticator } {
   let latest = readSecret(path)
   return {
@@ -114,8 +114,8 @@ function tlsOf({ servers, files: { ca, cert, key } = {} }: NatsServers) {
     ...(cert === undefined ? {} : { cert: text(cert) }),
     ...(key === undefined ? {} : { key: text(key) }),
     /**
-     * The client library names no host for a broker with an IP address, and would look for `localhost` in the
-     * certificate.
+     * For a broker that is given by IP address, the NATS library passes no host name, and the certificate
+     * would be checked against `localhost`. Check it against the IP addresses instead.
      */
     checkServerIdentity: (name: string, certificate: PeerCertificate) => {
       const addresses =

@@ -1,8 +1,8 @@
 /**
- * The envelope that the nats transport puts around a payload. A broker neither keeps a link nor says what it
- * lost. So each message names its sender, the incarnation of the sender's stream to this peer, and its number
- * in that incarnation. That is enough to notice a loss and to drop late messages. The layout never changes, so
- * that any two releases can tell each other their versions.
+ * The envelope that the nats transport puts around a payload. A broker has no links between nodes, and does
+ * not report lost messages. So each message names its sender, the incarnation of the sender's stream to this
+ * peer, and its number in that incarnation. With these, the receiver detects a loss and drops late messages.
+ * The layout never changes, so that any two releases can exchange their protocol versions.
  */
 
 import { FrameError } from '../protocol/frame.ts'
@@ -10,18 +10,21 @@ import type { Versions } from '../protocol/versions.ts'
 
 export interface Envelope {
   readonly from: string
-  /** The versions of the protocol that the sender speaks. There is no hello that could tell them. */
+  /**
+   * The protocol versions that the sender supports. Over tcp they are in the hello, but nats has no hello.
+   */
   readonly versions: Versions
   /**
-   * A random number. The sender draws a new one when its stream to this peer starts or has lost something.
+   * A random number that identifies the sender's stream to this peer. It changes when the stream restarts
+   * after a loss.
    */
   readonly incarnation: number
   /** Number of the message in this incarnation, from 0. */
   readonly id: number
-  /** Number of this fragment, and of all fragments of the message. */
+  /** The index of this fragment, from 0. `count` is the number of fragments of the message. */
   readonly index: number
   readonly count: number
-  /** Whether the sender leaves for good, so that its peers need not wait until they miss it. */
+  /** Whether the sender is shutting down. Its peers then need not wait for a timeout. */
   readonly bye: boolean
   readonly fragment: Uint8Array
 }
@@ -30,11 +33,13 @@ export interface Envelope {
 type Head = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
 
 const FIXED_BYTES = 28
-/** A message with more fragments is not ours. It would need a broker that carries less than 1 KiB. */
+/**
+ * A message with more fragments is invalid. Only a broker with a message limit below 1 KiB would need more.
+ */
 const FRAGMENTS_MAX = 65_536
 const NO_BYTES = new Uint8Array(0)
 
-/** Cuts a payload so that each envelope, its header included, has at most `payloadBytesMax` bytes. */
+/** Splits a payload into envelopes of at most `payloadBytesMax` bytes each, header included. */
 export function encodeMessage(head: Head, payload: Uint8Array, payloadBytesMax: number): Uint8Array[] {
   const room = Math.max(1, payloadBytesMax - FIXED_BYTES - head.from.length)
   const count = Math.max(1, Math.ceil(payload.length / room))
@@ -67,7 +72,7 @@ function encodeEnvelope(envelope: Envelope): Uint8Array {
   return bytes
 }
 
-/** @throws {FrameError} the bytes are no envelope. */
+/** @throws {FrameError} the bytes are not an envelope. */
 export function decodeEnvelope(bytes: Uint8Array): Envelope {
   const start = FIXED_BYTES + (bytes[2] ?? 0)
   const versions = { oldest: bytes[27] ?? 0, newest: bytes[0] ?? 0 }

@@ -3,20 +3,20 @@ import { isNodeId } from '../protocol/ids.ts'
 import { commonVersion, type Versions } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
-/** Earlier incarnations of a stream that are remembered, to recognise their late messages. */
+/** How many earlier incarnations of a stream are remembered, so that their late messages can be dropped. */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
 const FORGET_MS = 10 * 60_000
-/** A message is given up if its next fragment has not come for this long. */
+/** An incomplete message is dropped if its next fragment has not arrived within this time. */
 const PARTIAL_MS = 30_000
 
 interface InboxEvents {
   onPayload(from: string, payload: Uint8Array): void
   onUp(from: string): void
-  /** @param left - whether the sender has said that it leaves. */
+  /** @param left - whether the sender has announced that it is shutting down. */
   onDown(from: string, reason: string, left: boolean): void
   onProtocolError(reason: string): void
-  /** The sender has no version in common with us. Its message is dropped. */
+  /** The sender has no protocol version in common with us. Its message is dropped. */
   onIncompatible(envelope: Envelope): void
 }
 
@@ -29,14 +29,14 @@ interface Partial {
 
 interface Sender {
   incarnation: number
-  /** The newest version of the protocol that both of us speak. */
+  /** The newest protocol version that both sides support. */
   version: number
   readonly retired: number[]
-  /** The number expected next. */
+  /** The number of the next message that we expect. */
   next: number
   /**
-   * Whether the owner knows that this stream was interrupted. The next message, whatever its number, starts
-   * it again.
+   * Whether `onDown` was already reported for this stream. The next message resumes the stream, whatever its
+   * number.
    */
   interrupted: boolean
   partial: Partial | null
@@ -44,8 +44,9 @@ interface Sender {
 }
 
 /**
- * Turns the envelopes of many senders, as a broker delivers them, into payloads. They come in order, none
- * twice, and `onDown` comes before whatever follows a loss. It is pure: the time is an argument.
+ * Reassembles payloads from the envelopes that a broker delivers from many senders. Each sender's payloads
+ * are delivered in order and at most once. After a loss, `onDown` is called before the next payload. The
+ * class reads no clock: the time is an argument.
  */
 export class NatsInbox {
   readonly #senders = new Map<string, Sender>()
@@ -75,7 +76,7 @@ export class NatsInbox {
     }
   }
 
-  /** Returns the version that was agreed with a sender; null if it has not been heard. */
+  /** Returns the protocol version agreed with a sender, or null if nothing has been received from it. */
   versionOf(from: string): number | null {
     return this.#senders.get(from)?.version ?? null
   }
@@ -87,8 +88,7 @@ export class NatsInbox {
 
   #meet({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
-    // The stream may have begun before we heard it. Nothing that we have seen is lost, so nobody gets a
-    // report.
+    // A new sender starts without `onDown`, although its stream may have begun before we subscribed.
     const sender: Sender = {
       incarnation,
       version,
@@ -105,15 +105,15 @@ export class NatsInbox {
 
   #onFirst(sender: Sender, envelope: Envelope, version: number): void {
     const { from, incarnation, id } = envelope
-    // it is late: a newer incarnation has been heard
+    // Drop a late message of an earlier incarnation.
     if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
-    if (incarnation === sender.incarnation && id < sender.next) return // it is late, or a second copy
+    if (incarnation === sender.incarnation && id < sender.next) return // a late or duplicate message
     if (envelope.bye) {
       this.#forget(from, sender)
       this.#events.onDown(from, 'it has left', true)
       return
     }
-    sender.version = version // it may have restarted with another release
+    sender.version = version // the sender may have restarted with another release
     this.#noteLoss(sender, envelope)
     sender.next = id + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)
@@ -121,8 +121,8 @@ export class NatsInbox {
   }
 
   /**
-   * Reports once that something is missing before this message, and follows the sender into a new
-   * incarnation.
+   * Calls `onDown` once if messages are missing before this one, and switches to the sender's new incarnation
+   * if there is one.
    */
   #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
     const restarted = incarnation !== sender.incarnation
@@ -157,7 +157,10 @@ export class NatsInbox {
     this.#deliver(from, join(partial))
   }
 
-  /** @returns false if the message exceeds its bound. It is given up, and its other fragments are ignored. */
+  /**
+   * Adds a fragment. @returns false if a size limit is exceeded. The message is then dropped, and its other
+   * fragments are ignored.
+   */
   #add(sender: Sender, partial: Partial, from: string, fragment: Uint8Array): boolean {
     partial.fragments.push(fragment)
     partial.bytes += fragment.length
@@ -183,7 +186,7 @@ export class NatsInbox {
     if (sender !== undefined) this.#loseMessage(from, sender, 'it sent a malformed payload')
   }
 
-  /** Gives up the message that is being joined. The next one comes after a break. */
+  /** Drops the message that is being reassembled, and reports the link as down. */
   #loseMessage(from: string, sender: Sender, reason: string): void {
     this.#dropPartial(sender)
     sender.interrupted = true
@@ -200,7 +203,7 @@ export class NatsInbox {
     this.#senders.delete(from)
   }
 
-  /** Interrupts every stream after our own connection broke. @returns the senders. */
+  /** Interrupts every stream after our connection to the broker broke. @returns the names of the senders. */
   interrupt(): string[] {
     for (const sender of this.#senders.values()) {
       this.#dropPartial(sender)
@@ -209,7 +212,9 @@ export class NatsInbox {
     return [...this.#senders.keys()]
   }
 
-  /** Gives up messages that will not become whole, and senders that have been silent for long. */
+  /**
+   * Drops incomplete messages that have timed out, and forgets senders that have been silent for a long time.
+   */
   sweep(nowMs: number): void {
     for (const [from, sender] of this.#senders) {
       if (nowMs - sender.heardMs > FORGET_MS) this.#forget(from, sender)

@@ -1,6 +1,6 @@
 import { StoreError } from '../protocol/errors.ts'
 
-/** The brokers, and who we are to them. Secrets in files are given by their paths. */
+/** The addresses of the brokers, and our credentials. A secret in a file is given by the file's path. */
 export interface NatsServers {
   readonly servers: readonly string[]
   readonly user?: string
@@ -75,6 +75,6 @@ function parseQuery(query: string): Pick<NatsServers, 'user' | 'tls' | 'files'> 
 
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
-/** Removes everything before the `@`, which is secret, for messages and logs. */
+/** Hides the credentials before the `@` of a URL, so that the URL can appear in messages and logs. */
 export const withoutSecrets = (transport: string): string =>
   transport.replace(/^(nats:\/\/)[^@/?]*@/, '$1***@')

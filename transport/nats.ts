@@ -21,11 +21,11 @@ interface NatsOptions {
   readonly cluster: string
   readonly events: TransportEvents
   /**
-   * `queueBytesMax` bounds what the broker has not confirmed for all peers together, because there is one
-   * connection.
+   * `queueBytesMax` limits the unconfirmed bytes of all peers together, because they share one connection to
+   * the broker.
    */
   readonly limits?: Partial<TransportLimits>
-  /** Time for the first connection and for each later try. Default: 2000 ms. */
+  /** Timeout of each connection attempt. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
   /** Default: `VERSIONS`. */
   readonly versions?: Versions
@@ -33,17 +33,18 @@ interface NatsOptions {
 
 const CLOSE_GRACE_MS = 500
 /**
- * Once this much is unconfirmed, a ping asks the broker to confirm it. Only one ping is under way at a time.
+ * When this many sent bytes are unconfirmed, a ping asks the broker to confirm them. At most one ping is in
+ * flight.
  */
 const CONFIRM_BYTES = 256 * 1024
 const SWEEP_MS = 10_000
 /** A stream that was not used for this long is forgotten. Its next message starts a new incarnation. */
 const IDLE_MS = 10 * 60_000
-/** Foreign messages on our subject cost at most one log line in this time. */
+/** Invalid messages on our subject cause at most one log line in this interval. */
 const ERROR_REPORT_MS = 1000
 const DEFAULT_PAYLOAD_BYTES = 1024 * 1024
 
-/** The stream from here to one peer. */
+/** The sequence of messages from this node to one peer. */
 interface Stream {
   readonly peer: string
   readonly subject: string
@@ -54,8 +55,8 @@ interface Stream {
 
 const drawIncarnation = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
 /**
- * Throws outside the client library, which swallows what its callbacks throw. A violation must stop the
- * process.
+ * Throws the error outside the NATS library, which swallows errors of its callbacks. An invariant violation
+ * must stop the process.
  */
 const rethrow = (error: unknown) =>
   setImmediate(() => {
@@ -63,10 +64,10 @@ const rethrow = (error: unknown) =>
   })
 
 /**
- * Carries messages over plain NATS: each node has one subject, and nothing is stored. The publishing
- * connection is FIFO, so each ordered pair is. The broker loses messages silently. Three things turn a loss
- * into a break: the numbers in the envelopes, the broker's own "no responders", and the state of the
- * connection.
+ * Carries messages over plain NATS: each node has one subject, and nothing is stored. Messages from one node
+ * to another arrive in order, because each node publishes on one connection. The broker may lose messages
+ * silently. We detect a loss in three ways, and report it as a broken link: by the numbers in the envelopes,
+ * by the broker's "no responders" reply, and by the state of the connection.
  */
 class NatsTransport implements Transport {
   readonly self: string
@@ -85,8 +86,8 @@ class NatsTransport implements Transport {
   #confirming = false
   #connected = true
   /**
-   * Peers to which something was sent while there was no broker. The next try to reconnect reports them as
-   * down.
+   * Peers whose messages were dropped while no broker was connected. The next attempt to reconnect reports
+   * them as down.
    */
   #unreachable = new Set<string>()
   #errorReportedMs = Number.NEGATIVE_INFINITY
@@ -147,15 +148,15 @@ class NatsTransport implements Transport {
    */
   #onNobodyListens(message: Msg): void {
     const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
-    // An earlier incarnation was reported already.
+    // Ignore a report about an earlier incarnation: its loss has been reported already.
     if (stream === undefined || message.headers?.code !== 503) return
     this.#endStream(stream.peer)
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
   }
 
   /**
-   * Answers a peer that has no version in common with us by a bye, which tells it our versions. A bye is not
-   * answered, or the two would never stop.
+   * Handles a peer that has no protocol version in common with us. We reply with a `bye` envelope, which
+   * contains our versions. A `bye` gets no reply, or the two nodes would reply to each other forever.
    */
   #onIncompatible({ from, versions, bye }: Envelope): void {
     const reason = mismatchText(this.#versions, from, versions)
@@ -177,7 +178,7 @@ class NatsTransport implements Transport {
     return this.#inbox.versionOf(peer) ?? this.#versions.oldest
   }
 
-  /** All peers share one connection. */
+  /** Returns the bytes that wait for all peers together, because they share one connection. */
   waitingBytes(): number {
     return this.#queueBytes + this.#unconfirmedBytes
   }
@@ -213,7 +214,7 @@ class NatsTransport implements Transport {
     return stream
   }
 
-  /** Loses what is queued for the peer. The next `send` starts a new incarnation. */
+  /** Drops the payloads that are queued for the peer. The next `send` starts a new incarnation. */
   #endStream(peer: string): void {
     const stream = this.#streams.get(peer)
     if (stream === undefined) return
@@ -233,7 +234,7 @@ class NatsTransport implements Transport {
     const usable = this.#connected && !this.#connection.isClosed()
     const nowMs = performance.now()
     for (const { stream, payload } of queue) {
-      if (this.#streams.get(stream.peer) !== stream) continue // its incarnation ended meanwhile
+      if (this.#streams.get(stream.peer) !== stream) continue // the stream has ended meanwhile
       stream.usedMs = nowMs
       if (usable) this.#publish(stream, payload)
       else {
@@ -354,9 +355,9 @@ class NatsTransport implements Transport {
 }
 
 /**
- * Opens the transport of a server or a client over a NATS broker. Peers need no address. Once connected, it
- * reconnects without end. When the broker is lost, every peer that it has exchanged something with is
- * reported down.
+ * Opens the transport of a server or a client over a NATS broker. Peers need no address. After the first
+ * connection, it reconnects without limit. When the connection to the broker is lost, every peer that has
+ * sent or received a message is reported down.
  *
  * @throws {StoreError} `BAD_ARGUMENT`: a bad URL, or a name that cannot be a subject. `CONNECTION_LOST`: no
  * broker answers there.

@@ -1,4 +1,7 @@
-/** SCRAM with Node's own cryptography, and the credentials of a dialler. */
+/**
+ * Implements the primitives of SCRAM with `node:crypto`, and holds the credentials with which a process
+ * connects.
+ */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { inspect, promisify } from 'node:util'
 import { MEMBER } from '../protocol/access.ts'
@@ -11,7 +14,7 @@ export const NODE_SCRAM: ScramCrypto = {
   areEqual: (one, other) => timingSafeEqual(one, other),
 }
 
-/** This runs in the thread pool, so that the event loop goes on. */
+/** PBKDF2 runs in the thread pool, so that it does not block the event loop. */
 const derive = promisify(pbkdf2)
 const KEY_BYTES = 32
 
@@ -22,14 +25,14 @@ export interface Credentials {
 }
 
 /**
- * Credentials in use. The last derived key is kept, so that only the first connection costs time. No log and
- * no JSON shows it.
+ * Holds credentials, and derives SCRAM's key from the password. The last key is cached, so that only the
+ * first connection pays for PBKDF2. Neither password nor key appears in logs or JSON.
  */
 export class Prover {
   readonly user: string
   /**
-   * The key of the cluster's processes is random and needs few iterations. People choose all other passwords,
-   * which can be guessed.
+   * The fewest PBKDF2 iterations that a server may ask for. The cluster's secret is random and needs few. A
+   * password that a person chose can be guessed and needs many.
    */
   readonly iterationsMin: number
   readonly #password: string

@@ -14,10 +14,10 @@ export interface OpenTransportOptions {
   readonly events: TransportEvents
   readonly limits?: Partial<TransportLimits>
   /**
-   * Proves over tcp who this node is. Over nats, the broker's accounts decide. Default: nothing is proved.
+   * Authenticates this node over tcp. Over nats, the broker's accounts do that. Default: no authentication.
    */
   readonly credentials?: Credentials
-  /** TLS for tcp connections. Over nats, the broker's URL says it. Default: none. */
+  /** TLS for tcp connections. Over nats, the broker's URL configures TLS. Default: none. */
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
@@ -28,12 +28,13 @@ export interface OpenTransportOptions {
 /**
  * Opens the transport of a native client.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. Otherwise as `openTcpDial` and `openNats` do.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpDial` and
+ * `openNats`.
  */
 export async function openClientTransport(options: OpenTransportOptions): Promise<Transport> {
   const { transport } = options
   if (transport === 'tcp') return openTcpDial(options)
-  // A client without a broker loads none of this code.
+  // Import nats only when it is used, so that a tcp client does not load it.
   if (transport.startsWith('nats:'))
     return (await import('./nats.ts')).openNats({ ...options, url: transport })
   throw unknownTransport(transport)

@@ -6,15 +6,17 @@ import { openTcp } from './tcp.ts'
 import type { ListenerTls } from './tls-options.ts'
 
 interface OpenServerTransportOptions extends OpenTransportOptions {
-  /** Where tcp listens; port 0 takes a free one. nats does not listen. */
+  /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
   readonly listen: Address
-  /** Asks for a proof over tcp. Default: everybody is let in. */
+  /** Requires SCRAM authentication over tcp. Default: every peer is accepted. */
   readonly gate?: GateOptions
-  /** TLS for tcp, here and to others. Over nats, the broker's URL says it. Default: none. */
+  /**
+   * TLS for incoming and outgoing tcp connections. Over nats, the broker's URL configures TLS. Default: none.
+   */
   readonly secure?: ListenerTls | null
   /**
-   * Recognises clients over tcp by their certificates where there is no gate. Default: null, everybody is let
-   * in.
+   * Authenticates tcp clients by their certificates if there is no `gate`. Default: null, every client is
+   * accepted.
    */
   readonly certificates?: Certificates | null
 }
@@ -28,7 +30,8 @@ interface ServerTransport {
 /**
  * Opens the transport of a server.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. Otherwise as `openTcp` and `openNats` do.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcp` and
+ * `openNats`.
  */
 export async function openServerTransport(options: OpenServerTransportOptions): Promise<ServerTransport> {
   const { transport: kind, listen } = options

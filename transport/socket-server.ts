@@ -1,4 +1,4 @@
-/** Listens with or without TLS, for all listeners but http. */
+/** A socket server with or without TLS. Every listener except http uses it. */
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
@@ -9,13 +9,13 @@ interface SocketServerOptions {
   /** Null: no TLS. */
   readonly tls: ListenerTls | null
   /**
-   * Decides about each connection before anything is read from it, so that handshakes count as well. Default:
-   * all are admitted.
+   * Accepts or refuses each connection before anything is read, so that connections in their TLS handshake
+   * count against limits too. Default: all are accepted.
    */
   readonly admits?: (socket: Socket) => boolean
   /**
-   * Text for connections that are not admitted. With TLS nothing can be said before the handshake. Default:
-   * none.
+   * Text that is sent to a refused connection. It is not sent with TLS, because there was no handshake.
+   * Default: none.
    */
   readonly farewell?: string
   /** Gets each admitted connection; with TLS, after the handshake. */
@@ -23,8 +23,8 @@ interface SocketServerOptions {
 }
 
 /**
- * Makes a server that has yet to `listen`. It counts and closes connections whether their handshake has ended
- * or not.
+ * Creates a server, on which the caller then calls `listen`. Connections are counted and closed even if their
+ * TLS handshake has not finished.
  */
 export function createSocketServer(options: SocketServerOptions): Server {
   const { tls, admits = () => true, farewell = '', onSocket } = options
@@ -37,7 +37,10 @@ export function createSocketServer(options: SocketServerOptions): Server {
   })
 }
 
-/** Closes only handshakes. The owner closes the connections that it knows. */
+/**
+ * A server whose `close` also aborts unfinished TLS handshakes. The caller closes the established
+ * connections.
+ */
 class SocketServer extends Server {
   readonly #handshakes: Handshakes | null
 
@@ -53,19 +56,23 @@ class SocketServer extends Server {
 }
 
 /**
- * Answers as TLS itself would (RFC 8446, section 6). A client of ours without TLS recognises the first bytes.
+ * The first byte of a TLS handshake, and the TLS alert (RFC 8446 §6) that we send to a client that starts
+ * with another byte. Our own clients recognise the alert, and report that the server needs TLS.
  */
 const [HANDSHAKE, ALERT] = [0x16, Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70)]
-/** A connection that says nothing is closed after this long. The handshake has its own limit. */
+/** A connection that sends nothing is closed after this long. The handshake has its own timeout. */
 const SILENCE_MS = 5000
-/** Number of handshakes that may be under way. For one more, the oldest is cut off. */
+/** Most TLS handshakes in progress. When another one begins, the oldest is aborted. */
 const HANDSHAKES_MAX = 1000
 
-/** A TLS server that never listens itself, so that a connection that is not admitted costs no handshake. */
+/**
+ * Runs the TLS handshakes of accepted sockets. Its TLS server does not listen itself, so a refused connection
+ * costs no handshake.
+ */
 class Handshakes {
   readonly #tls: ListenerTls
   readonly #server: TlsServer
-  /** Handshakes under way by remote, the oldest first. */
+  /** The handshakes in progress by remote address, oldest first. */
   readonly #sockets = new Map<string, Socket>()
 
   constructor(tls: ListenerTls, onSocket: (socket: Socket) => void) {
@@ -85,7 +92,7 @@ class Handshakes {
       oldest[1].destroy()
     }
     this.#sockets.set(remote, socket)
-    socket.on('error', () => {}) // the handshake reports it
+    socket.on('error', () => {}) // the TLS server reports the error
     socket.once('close', () => {
       if (this.#sockets.get(remote) === socket) this.#sockets.delete(remote)
     })

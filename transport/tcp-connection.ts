@@ -27,26 +27,28 @@ const COPY_BYTES_MAX = 32 * 1024
 const STAGING_BYTES_MAX = 256 * 1024
 /** The kernel probes an idle socket after this long, in case its other end has vanished. */
 const KEEP_ALIVE_MS = 10_000
-/** A remote that is refused has this long to read why. */
+/** A refused peer has this long to read our last frames before the socket is destroyed. */
 const REFUSE_GRACE_MS = 500
-/** A frame must end this long after it began. The largest one does at ten megabits a second. */
+/**
+ * A frame must be complete this long after its first byte. That is enough for the largest frame at 10 Mbit/s.
+ */
 const FRAME_TIMEOUT_MS = 60_000
 
 /**
- * After reading this many bytes of one connection, we let other connections and the timers run. Node.js reads two
- * megabytes without a break. That can be tens of thousands of small entries, and a server that catches up
- * would miss its own heartbeats.
+ * After reading this many bytes from one connection, we let other connections and the timers run. Otherwise
+ * Node.js reads two megabytes without a pause. That can be tens of thousands of small entries, and a server
+ * that is catching up would send its heartbeats late.
  */
 const READ_ITERATION_BYTES = 128 * 1024
 /**
- * The connection of a server goes on until it has also taken this long. An iteration may last a tenth of a
- * second while clients keep the receiver busy, and replication must not shrink to a few bytes in each.
+ * A connection from another server pauses only after it has also used this much time. Under client load an
+ * iteration may last 100 ms, and `READ_ITERATION_BYTES` per iteration would slow replication too much.
  */
 const SERVER_ITERATION_MS = 20
 
 /**
- * All connections share this buffer. The kernel nearly always takes a write at once, so the next one may
- * reuse the bytes.
+ * The write buffer that all connections share. The kernel nearly always accepts a write at once, so the next
+ * write can reuse the buffer.
  */
 let staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
 let stagingKept = 0
@@ -59,13 +61,13 @@ function stagingOf(bytes: number): Buffer {
   return staging.subarray(stagingKept, stagingKept + bytes)
 }
 
-/** Keeps bytes that the kernel has not taken yet. */
+/** Protects bytes of the write buffer from reuse, because the kernel has not accepted them yet. */
 function keepStaging(bytes: number): void {
   stagingKept += bytes
 }
 
 export interface ConnectionEvents {
-  /** The hello has come. Until `accept` is called, what follows is taken for a proof. */
+  /** The peer's hello has arrived. Until `accept` is called, later frames go to `onProof`. */
   onHello(hello: Hello): void
   onProof(payload: Uint8Array): void
   /** The remote broke the protocol. `onClosed` follows. */
@@ -77,8 +79,8 @@ export interface ConnectionEvents {
 }
 
 /**
- * One socket that carries frames: first a hello, then a proof if one is asked for, then payloads. Payloads
- * leave in one write per iteration. The connection knows no peers and never dials again: its owner does.
+ * One socket that carries frames: first a hello, then authentication if it is required, then payloads.
+ * Payloads are sent in one write per iteration. This class never reconnects: its owner does.
  */
 export class TcpConnection {
   readonly #socket: Socket
@@ -89,31 +91,34 @@ export class TcpConnection {
   readonly #splitter = new FrameSplitter(HELLO_BYTES_MAX)
   readonly #helloTimer: NodeJS.Timeout
   readonly #frameTimeoutMs: number
-  /** Runs between the beginning and the end of a frame. */
+  /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
   readonly #held: HeldBytes | null
   /** Bytes read since the last pause. */
   #readBytes = 0
-  /** The time that payloads have taken since the last pause. */
+  /** The time spent on handling payloads since the last pause. */
   #readMs = 0
   #isPaused = false
   #hello: Hello | null = null
-  /** The name of the remote; null until payloads may come. */
+  /** The name of the peer, or null until the connection is accepted. */
   #peer: string | null = null
   #principal = ANYBODY
   #over = false
-  /** Why this side closes the socket. It is set until `close` is emitted. */
+  /**
+   * Why this side has destroyed the socket, or '' if it has not. It is reported when the socket emits
+   * `close`.
+   */
   #failure = ''
   #queue: Uint8Array[] = []
   #queueBytes = 0
 
   /**
-   * @param options.helloTimeoutMs - a remote must have sent its whole hello by then (for a dialler,
-   * connecting included), and must be accepted within the same time after it.
+   * @param options.helloTimeoutMs - the peer's whole hello must arrive within this time, which includes
+   * connecting. The connection must then be accepted within the same time again.
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
-   * @param options.receiver - gets the payloads. It is the user of the transport, with nothing in between.
-   * @param options.held - counts what this connection holds among others. Default: it is not counted.
+   * @param options.receiver - the user of the transport, which gets the payloads directly.
+   * @param options.held - the memory limit that this connection shares with others. Default: none.
    */
   constructor(
     socket: Socket,
@@ -141,7 +146,7 @@ export class TcpConnection {
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
-    // If the remote breaks off a handshake, the error comes only after this event.
+    // If the peer aborts a TLS handshake, the `error` event comes only after `end`. So read the error here.
     socket.on('end', () =>
       this.#fail(socket.errored === null ? 'closed by the remote' : tlsFailureText(socket.errored)),
     )
@@ -149,7 +154,7 @@ export class TcpConnection {
     socket.on('close', () => this.#fail('closed'))
   }
 
-  /** The hello of the remote; null until it has come. */
+  /** The peer's hello, or null until it has arrived. */
   get hello(): Hello | null {
     return this.#hello
   }
@@ -159,12 +164,12 @@ export class TcpConnection {
     this.#socket.write(encodeFrame(encodeHello(hello)))
   }
 
-  /** Sends a part of the proof at once. */
+  /** Sends a SCRAM message at once. */
   sendProof(text: string): void {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
-  /** Takes what follows for payloads of this sender. */
+  /** Ends the handshake. All later frames are delivered as payloads of this peer. */
   accept(peer: string, principal: Principal): void {
     if (this.#over) return
     this.#peer = peer
@@ -179,7 +184,7 @@ export class TcpConnection {
    */
   send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== '') return false
-    const waiting = this.waitingBytes // the first payload passes whatever its size, or it never could
+    const waiting = this.waitingBytes // An empty queue accepts a payload of any size. Otherwise a large payload could never be sent.
     if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
       this.#failLater(`reads too slowly: more than ${this.#limits.queueBytesMax} bytes wait for it`)
       return false
@@ -197,14 +202,15 @@ export class TcpConnection {
   }
 
   /**
-   * Bytes that this process keeps for the remote: an incomplete payload, and what the remote has not read.
+   * Bytes that this process buffers for the connection: an incomplete incoming payload, and unsent output.
    */
   get heldBytes(): number {
     return this.#splitter.partialBytes + this.waitingBytes
   }
 
   /**
-   * Closes the connection because of its share of the memory. The event does not come from inside this call.
+   * Closes the connection because it uses too much memory. The events are emitted later, not from inside this
+   * call.
    */
   giveUp(reason: string): void {
     if (this.#over || this.#failure !== '') return
@@ -231,7 +237,7 @@ export class TcpConnection {
 
   /**
    * Writes payloads from `start` up to and including the first large one, or until the buffer is full.
-   * @returns where to go on.
+   * @returns the index of the first payload that was not written.
    */
   #writeRun(queue: readonly Uint8Array[], start: number): number {
     let bytes = 0
@@ -336,11 +342,11 @@ export class TcpConnection {
   }
 
   /**
-   * Times each frame. A remote that sends a byte now and then would otherwise keep its frame in our memory
-   * forever.
+   * Starts, restarts or stops the frame timeout. Without it, a peer that sends a byte now and then could keep
+   * an incomplete frame in our memory forever.
    */
   #timeFrame(ended: boolean): void {
-    if (this.#peer === null) return // hello and proof have their own limit
+    if (this.#peer === null) return // hello and authentication have their own timeout
     if (!this.#splitter.isInside || this.#isPaused) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
       this.#frameTimer = null
@@ -358,14 +364,17 @@ export class TcpConnection {
     this.#events.onHello(hello)
   }
 
-  /** Reports what the remote did wrong, and closes. Frames written before, such as our hello, still leave. */
+  /**
+   * Reports a protocol error of the peer, and closes. Frames written before, such as our hello, are still
+   * sent.
+   */
   refuse(reason: string): void {
     if (this.#over) return
     this.#events.onProtocolError(reason)
     this.part(reason)
   }
 
-  /** Closes like `refuse`, after the mistake was reported. */
+  /** Closes like `refuse`, for a protocol error that the caller has already reported. */
   part(reason: string): void {
     if (this.#over) return
     void this.close(REFUSE_GRACE_MS)
@@ -380,8 +389,8 @@ export class TcpConnection {
   }
 
   /**
-   * Fails after `send` has returned, so that the event does not overtake the return of the call that caused
-   * it.
+   * Destroys the socket now, and reports the failure later, so that `onClosed` is not called from inside
+   * `send`.
    */
   #failLater(reason: string): void {
     this.#failure = reason

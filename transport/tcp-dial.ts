@@ -25,8 +25,8 @@ export interface TcpOptions {
   /** Time to connect and get the first answer. Default: 2000. */
   readonly connectTimeoutMs?: number
   /**
-   * Proves who this node is to those that it dials, which must then prove that they belong to the cluster.
-   * Default: nothing is proved.
+   * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
+   * cluster. Default: no authentication.
    */
   readonly credentials?: Credentials
   /** TLS for the connections that this node dials. Default: none. */
@@ -44,19 +44,19 @@ interface Dialler extends TcpOptions {
   readonly limits: TransportLimits
   readonly versions: Versions
   readonly flusher: IterationFlusher
-  /** Null: nothing is proved. */
+  /** Null if this node does not authenticate. */
   readonly prover: Prover | null
 }
 
 const CONNECT_TIMEOUT_MS = 2000
-/** When a connection that lived this long ends, the backoff starts again from the beginning. */
+/** When a connection fails after it was up for this long, the backoff is reset. */
 const STABLE_MS = 1000
-/** `close` lets queued payloads leave for this long. */
+/** `close` waits at most this long for queued payloads to be sent. */
 export const CLOSE_GRACE_MS = 500
 
 /**
- * Sends to peers that can be dialled, and receives their answers over the same connections. A client needs no
- * more; a server also listens.
+ * Dials peers, sends to them, and receives their replies over the same connections. This is all that a client
+ * needs. A server also listens.
  */
 export class TcpDialTransport implements Transport {
   readonly self: string
@@ -90,7 +90,9 @@ export class TcpDialTransport implements Transport {
     return this.agreedWith(this.links.get(peer)?.versions ?? null)
   }
 
-  /** @param theirs - null if the peer has not been heard. */
+  /**
+   * Returns the protocol version to use with a peer. @param theirs - null until the peer's hello has arrived.
+   */
   protected agreedWith(theirs: Versions | null): number {
     const ours = this.dialler.versions
     return (theirs === null ? null : commonVersion(ours, theirs)) ?? ours.oldest
@@ -113,7 +115,9 @@ export class TcpDialTransport implements Transport {
     if (address !== null) this.links.set(peer, new TcpLink(peer, address, this.dialler))
   }
 
-  /** Calls the handler later, not from inside the caller's own call. */
+  /**
+   * Calls `onDown` in a microtask, because events must not be emitted from inside a method of the transport.
+   */
   #reportDown(peer: string, reason: string): void {
     queueMicrotask(() => {
       if (!this.closed) this.dialler.events.onDown(peer, reason)
@@ -125,15 +129,15 @@ export class TcpDialTransport implements Transport {
     const links = [...this.links.values()]
     this.links.clear()
     await Promise.all(links.map((link) => link.close(CLOSE_GRACE_MS)))
-    this.dialler.flusher.flush() // everything has been written: this only cancels the end of the iteration
+    this.dialler.flusher.flush() // nothing is left to write: this only cancels the scheduled flush
   }
 }
 
 const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === b.port
 
 /**
- * Opens the transport of a native client. It dials servers and hears them over the same connections. Nothing
- * can dial it.
+ * Opens the transport of a native client. It dials servers and receives their replies over the same
+ * connections. It does not listen.
  *
  * @param options.self - the client's id, unique in the cluster: a second connection under one id replaces the
  * first.
@@ -148,13 +152,13 @@ export function openTcpDial(options: TcpOptions): Transport {
   return new TcpDialTransport({ ...options, listens: false })
 }
 
-/** Whether this name stands for whoever listens at the address. */
+/** Whether this name is an alias for any node that listens at the peer's address. */
 const isAlias = (peer: string) => peer.startsWith('@')
 
 /**
- * The dialled connection to one peer. It dials when there is a payload to send, and holds payloads until the
- * peer's hello has come. When the dial fails or the connection breaks, all of them are lost, with one
- * `onDown`. So no payload from before a break ever follows it.
+ * The outgoing connection to one peer. It dials when there is a payload to send, and queues payloads until
+ * the peer's hello has arrived. When dialling fails or the connection breaks, all queued payloads are dropped
+ * and `onDown` is called once. So a payload from before a break never arrives after the break.
  */
 class TcpLink {
   readonly address: Address
@@ -162,7 +166,7 @@ class TcpLink {
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
   #proof: DiallerProof | null = null
-  /** Whether the peer's hello has come and, if one is asked for, its proof. */
+  /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
   #up = false
   #upSinceMs = 0
   #failures = 0
@@ -172,14 +176,14 @@ class TcpLink {
   #waitingBytes = 0
   #closed = false
 
-  /** @param peer - an id, or `@...` for whoever answers at the address. */
+  /** @param peer - a node's id, or `@...` for any node that answers at the address. */
   constructor(peer: string, address: Address, dialler: Dialler) {
     this.#peer = peer
     this.address = address
     this.#dialler = dialler
   }
 
-  /** Whether anything would be lost with the link. */
+  /** Whether the link has a connection or queued payloads. */
   get busy(): boolean {
     return this.#connection !== null || this.#waiting.length > 0
   }
@@ -289,7 +293,8 @@ class TcpLink {
   }
 
   #accept(connection: TcpConnection): void {
-    // Only members of the cluster can check a user's proof, so whoever answers us is one.
+    // Only members of the cluster can verify a user's proof. So a peer that has completed authentication is a
+    // member.
     connection.accept(this.#peer, this.#dialler.prover === null ? ANYBODY : MEMBER)
     this.#proof = null
     this.#up = true
@@ -324,7 +329,7 @@ class TcpLink {
     this.#timer = null
   }
 
-  /** Gives up what is queued. No event follows. */
+  /** Closes the link and drops the queued payloads. No event follows. */
   drop(): void {
     this.#closed = true
     this.#reset()

@@ -17,33 +17,37 @@ import { UserShares } from './user-shares.ts'
 
 export interface TcpListenOptions extends TcpOptions {
   readonly host: string
-  /** Port 0 takes a free one. The transport's `address` tells which. */
+  /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
-  /** A remote must have sent its hello by then. Default: 5000. */
+  /** A peer must send its hello within this time. Default: 5000. */
   readonly helloTimeoutMs?: number
-  /** A frame must end this long after it began. Default: 60,000. */
+  /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * Further connections are refused. If everybody must authenticate, members do not count, and a user may
-   * have half of what the others leave. Default: 10,000.
+   * Most incoming connections. If authentication is required, members of the cluster are not counted, and a
+   * user may have half of the connections that other users leave free. Default: 10,000.
    */
   readonly connectionsMax?: number
-  /** Number of connections of one address. Default: half of `connectionsMax`. */
+  /** Most connections from one address. Default: half of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
   /**
-   * Number of connections without a name or proof so far. For one more, the oldest is cut off. Default: 1000.
+   * Most connections that have not finished hello and authentication. When another one arrives, the oldest is
+   * closed. Default: 1000.
    */
   readonly unauthenticatedMax?: number
   /**
-   * Memory that all accepted connections may hold together, for incomplete and for unread payloads. Above it,
-   * the connection that holds most is cut off. Default: 256 MiB.
+   * Memory that all accepted connections may use together, for incomplete input and unsent output. Above it,
+   * the connection that uses the most is closed. Default: 256 MiB.
    */
   readonly heldBytesMax?: number
-  /** Asks for a proof. Default: everybody is let in. */
+  /** Requires SCRAM authentication. Default: every peer is accepted. */
   readonly gate?: GateOptions
-  /** TLS for connections from others and, unless `tls` says otherwise, to others. Default: none. */
+  /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTls | null
-  /** Recognises clients by their certificates where there is no gate. Default: null, everybody is let in. */
+  /**
+   * Authenticates clients by their certificates if there is no `gate`. Default: null, every client is
+   * accepted.
+   */
   readonly certificates?: Certificates | null
 }
 
@@ -85,8 +89,9 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#asks = gate !== undefined || (certificates ?? null) !== null
     this.#server = createSocketServer({
       tls: secure,
-      // If everybody must authenticate, unproved connections have their own bound, and users are counted
-      // once they are in. So neither can take the connection slots of members.
+      // If authentication is required, unauthenticated connections have their own limit, and users are
+      // counted after they have authenticated. So neither can use up the connections that the cluster's
+      // servers need.
       admits: (socket) => this.#asks || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
@@ -117,8 +122,8 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     if (this.links.has(to)) return super.send(to, payload)
     if (payload.length > this.dialler.limits.frameBytesMax) return false
     const inbound = this.#inbound.get(to)
-    // A peer that listens hears us only on connections that we dial: two ways to one peer could overtake each
-    // other.
+    // Send to a listening peer only on the connection that we dial. Payloads on two connections could be
+    // reordered.
     return inbound !== undefined && !inbound.listens && inbound.connection.send(payload)
   }
 
@@ -188,7 +193,10 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     return null
   }
 
-  /** Keeps users from taking the name of a server, or of another client that is connected. */
+  /**
+   * Refuses a user who takes the name of a server or of another user's client, or who has too many
+   * connections.
+   */
   #refusalOfPrincipal({ peer, listens, principal, socket }: Inbound): string | null {
     if (principal.member) return null
     if (listens || this.links.has(peer))
@@ -210,7 +218,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#unauthenticated.delete(inbound)
     const older = this.#inbound.get(peer)
     if (older !== undefined) {
-      // Data that the older connection still holds must not arrive after those of the newer one.
+      // Drop the older connection, so that its buffered data cannot arrive after data of the newer one.
       older.connection.drop()
       events.onDown(peer, 'replaced by a newer connection')
     }
@@ -218,7 +226,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     events.onUp?.(peer)
   }
 
-  /** Closes the connections of a user whose proof is no longer valid. */
+  /** Closes the connections of a user who was removed or has a new password. */
   #sendAway(principal: Principal): void {
     for (const inbound of [...this.#inbound.values()])
       if (inbound.principal === principal)

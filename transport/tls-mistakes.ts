@@ -1,18 +1,18 @@
 /**
- * Explains why two sides cannot talk when one speaks TLS and the other does not, or they do not trust each
- * other. The first bytes or the error tell; the text says what to change.
+ * Explains TLS configuration errors: only one side uses TLS, or the two sides do not trust each other. The
+ * cause is recognised from the first bytes or from the socket's error, and the text says what to change.
  */
 const [ALERT, HANDSHAKE] = [0x15, 0x16]
 
 /**
- * Every record of TLS begins with its type and 3. Our own protocols never do: a first length is short, and a
- * first command is a word.
+ * Every TLS record begins with its type and the byte 3. Our own protocols never do: they begin with a small
+ * length or with the name of a command.
  */
 const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1] === 3
 
 /**
- * Reads the first bytes of a connection without TLS. @returns null if the other side does not speak TLS
- * either.
+ * Checks the first bytes that arrive on a connection without TLS. @returns advice if the peer uses TLS,
+ * otherwise null.
  */
 export function unexpectedTlsIn(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
@@ -26,14 +26,17 @@ interface SocketError {
   readonly message: string
 }
 
-/** Explains a dialler's error. */
+/** Explains the error of an outgoing connection. */
 export const tlsFailureText = (error: SocketError): string => withAdvice(error, DIALLED)
 
-/** Whether the next try would fail, too, because a certificate is wrong and not the network. */
+/** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
 export const isTlsRefusal = (error: SocketError): boolean =>
   DIALLED.some(([pattern, , lasts]) => lasts && pattern.test(wordsOf(error)))
 
-/** Explains a listener's error. @param untrusted - what is wrong with the certificate that was shown. */
+/**
+ * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
+ * certificate.
+ */
 export function handshakeText(error: SocketError, untrusted: Error | string | null | undefined): string {
   if (untrusted) return `its certificate is not accepted: ${String(untrusted)}`
   return withAdvice(error, LISTENED)

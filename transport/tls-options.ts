@@ -1,8 +1,10 @@
 import type { Server as TlsServer, TlsOptions as TlsServerOptions } from 'node:tls'
 
-/** The TLS options of a dialler. Certificates and keys are in PEM. */
+/** The TLS options for outgoing connections. Certificates and keys are in PEM. */
 export interface TlsOptions {
-  /** Certificates that must have signed the other side's. Default: those that Node.js trusts. */
+  /**
+   * The certificate authorities that may sign the server's certificate. Default: those that Node.js trusts.
+   */
   readonly ca?: string | Uint8Array
   /** Our own certificate, for servers that ask for one. It needs `key`. */
   readonly cert?: string | Uint8Array
@@ -10,22 +12,25 @@ export interface TlsOptions {
   /** The name that the server's certificate must have. Default: the host that is dialled. */
   readonly servername?: string
   /**
-   * An OU that the server's certificate must have: `member`, where the same CA also signs users'
-   * certificates. Default: any.
+   * An organizational unit (OU) that the server's certificate must have. Use `member` if the same CA also
+   * signs users' certificates. Default: any.
    */
   readonly unit?: string
 }
 
-/** A function is called at every dial, because certificates are replaced while a process runs. */
+/**
+ * TLS options, or a function that is called for every connection, so that certificates can be replaced while
+ * a process runs.
+ */
 export type TlsSource = TlsOptions | (() => TlsOptions)
 
 /** The certificates of a process that listens. They may be replaced while it runs. */
 export interface ListenerTls {
-  /** Returns how this process dials others. It is asked at each dial. */
+  /** Returns the TLS options for outgoing connections. It is called for each connection. */
   readonly dial: () => TlsOptions
   serverOptions(): TlsServerOptions
-  /** Gives a listener newer certificates whenever there are some, and logs the handshakes that fail. */
+  /** Keeps the certificates of a TLS server up to date, and logs its failed handshakes. */
   tend(server: TlsServer): void
-  /** This server no longer listens. */
+  /** Undoes `tend` for a server that no longer listens. */
   leave(server: TlsServer): void
 }

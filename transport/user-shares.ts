@@ -2,8 +2,8 @@ import { OPERATORS } from '../protocol/access.ts'
 
 /**
  * Divides a limited resource of a process, such as connections, among users. A user may have half of what the
- * others have left, so there is always something left for one more user. Operators may take all that is left,
- * and so may everybody in a cluster without a secret.
+ * other users leave free, so some always remains for a new user. Operators may use all that is free, and so
+ * may every client in a cluster without a secret.
  */
 export class UserShares {
   readonly #max: number
