@@ -1,6 +1,6 @@
 /**
- * Users hold roles over prefixes of keys, which say what they may do. `scram.ts` shows how they prove who
- * they are.
+ * Access control: a user has roles on key prefixes, and the roles decide what the user may do. Authentication
+ * is in `scram.ts`.
  */
 import type { ClientMessage } from './client-messages.ts'
 import { keysOfCommand } from './command-keys.ts'
@@ -8,31 +8,31 @@ import type { ReadCommand, WriteCommand } from './commands.ts'
 import { asKey, type Key } from './ids.ts'
 
 /**
- * Each role includes the ones before it. `admin` also sees what concerns the whole server: backups, the
- * connections of others, settings.
+ * Each role includes the ones before it. `admin` also covers the server itself: backups, settings, and other
+ * users' connections.
  */
 export const ROLES = ['read', 'write', 'admin'] as const
 export type Role = (typeof ROLES)[number]
 
 export interface Grant {
   readonly role: Role
-  /** The role holds for all keys that begin with this; empty: for all keys. */
+  /** The role applies to all keys with this prefix. An empty prefix means all keys. */
   readonly prefix: Key
 }
 
-/** An authenticated user, or anybody if no proof is asked for. */
+/** The identity and rights of a peer: an authenticated user, or `ANYBODY` if authentication is off. */
 export interface Principal {
   readonly name: string
-  /** Whether it is a server of the cluster. Only servers are heard as members of a chain. */
+  /** Whether the peer is a server of the cluster. Chain messages are accepted only from servers. */
   readonly member: boolean
   readonly grants: readonly Grant[]
-  /** Tells apart users who had the same name one after the other. It changes with the password. */
+  /** Distinguishes a user from an earlier user with the same name. It changes with the password. */
   readonly generation?: string
 }
 
 const EVERYTHING: readonly Grant[] = [{ role: 'admin', prefix: asKey('') }]
 
-/** Everybody who reaches a port of a cluster without a secret. */
+/** The principal of every peer in a cluster without authentication. */
 export const ANYBODY: Principal = { name: 'default', member: true, grants: EVERYTHING }
 /** A process that has the cluster's secret. */
 export const MEMBER: Principal = { name: 'member', member: true, grants: EVERYTHING }
@@ -44,15 +44,15 @@ export const MEMBER: Principal = { name: 'member', member: true, grants: EVERYTH
 export const OPERATORS = ''
 
 /**
- * Returns the owner of the client sessions that `principal` opens. Nobody else can use them. No user's name
- * has a slash.
+ * Returns the owner of the client sessions that `principal` opens. Only the owner can use a session. The
+ * slash is a safe separator, because no user name contains one.
  */
 export const ownerOf = ({ member, name, generation = '' }: Principal): string =>
   member ? OPERATORS : `${name}/${generation}`
 
 /**
- * Whether `principal` holds `role` over every key that begins with `prefix`. For a single key, the key itself
- * is the prefix: the answer is the same for the keys that begin with it.
+ * Whether `principal` has `role` on every key that begins with `prefix`. To check a single key, pass the key
+ * as the prefix.
  *
  * @example
  * const ann = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('users/') }] }
@@ -67,8 +67,8 @@ export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean 
 export const isAdmin = (principal: Principal): boolean => mayOver(principal, 'admin', asKey(''))
 
 /**
- * Returns why a principal may not send this message; null: it may. Everybody who got in may ask for the map
- * and the status.
+ * Returns why a principal may not send this message, or null if it may. Every connected client may request
+ * the map and the status.
  */
 export function refusalOf(principal: Principal, message: ClientMessage): string | null {
   switch (message.type) {
@@ -88,7 +88,10 @@ export function refusalOf(principal: Principal, message: ClientMessage): string 
 const areaOfRead = (command: ReadCommand): readonly Key[] =>
   command.type === 'scan' ? [command.prefix] : command.keys
 
-/** A condition tells something about the value that it is compared with, so it counts as a read. */
+/**
+ * Checks the rights for a write. A transaction's condition reveals something about a value, so it needs the
+ * right to read.
+ */
 function refusalOfWrite(principal: Principal, command: WriteCommand): string | null {
   if (command.type === 'open-session' || (command.type === 'call' && command.keys.length === 0)) {
     if (principal.grants.some(({ role }) => role !== 'read')) return null
@@ -120,9 +123,9 @@ function missing(principal: Principal, role: Role, areas: readonly Key[]): strin
 const GRANT = /^(read|write|admin):(.*)$/s
 
 /**
- * Reads a grant as people write it: `role:prefix`, where an empty prefix means all keys.
+ * Parses a grant of the form `role:prefix`. An empty prefix means all keys.
  *
- * @returns null if the text is no grant.
+ * @returns null if the text is not a grant.
  *
  * @example
  * grantFromText('write:users/') // { role: 'write', prefix: 'users/' }

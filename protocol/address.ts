@@ -13,8 +13,8 @@ export const plainHost = (host: string): string => host.replace(/^\[(.*)\]$/, '$
 export const addressText = ({ host, port }: Address): string => `${hostText(host)}:${port}`
 
 /**
- * Names the other end of a socket, for logs and monitors. IPv4 is shown as such even if the listener uses
- * IPv6.
+ * Formats the remote address of a socket, for logs and monitors. An IPv4 address mapped to IPv6 is printed as
+ * IPv4.
  */
 export const remoteText = (socket: {
   readonly remoteAddress?: string | undefined
@@ -23,10 +23,10 @@ export const remoteText = (socket: {
   `${hostText((socket.remoteAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''))}:${socket.remotePort}`
 
 /**
- * Reads one address.
+ * Parses one address.
  *
- * @param defaultPort - for a text without a port. Default: the text must have one.
- * @returns null if the text is no address. The port may be 0.
+ * @param defaultPort - used if the text has no port. Without a default, the port is required.
+ * @returns null if the text is not an address. The port may be 0.
  */
 export function addressIn(text: string, defaultPort?: number): Address | null {
   const match = /^(?:\[([^[\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text)

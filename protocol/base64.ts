@@ -14,7 +14,7 @@ export function toBase64(bytes: Uint8Array): string {
   return text
 }
 
-/** @returns null if the text is no base64, or not the one way to write these bytes. */
+/** @returns null if the text is not base64 in its canonical form. */
 export function fromBase64(text: string): Uint8Array | null {
   if (!TEXT.test(text)) return null
   const digits = text.replace(/=+$/, '')

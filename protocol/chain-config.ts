@@ -19,13 +19,18 @@ import { FIRST_VERSION } from './versions.ts'
 export interface Member {
   readonly server: ServerId
   /**
-   * The incarnation of the server that was admitted. After a restart or with a new session, the server has
-   * another one and must join again.
+   * The incarnation in which the server joined. After a restart or with a new coordinator session, the server
+   * has a new incarnation and must join again.
    */
   readonly incarnation: Incarnation
-  /** False until the new member has reported that its predecessor handed off to it (ARCHITECTURE §4). */
+  /**
+   * False until a new member reports the handoff: it has all entries of its predecessor (ARCHITECTURE §4).
+   */
   readonly serving: boolean
-  /** Whether it must stop answering reads before it is dropped. It is alive, so its lease has not run out. */
+  /**
+   * Whether the member is about to be removed. It is alive and still has a lease, so it must first stop
+   * answering reads.
+   */
   readonly leaving: boolean
 }
 
@@ -34,7 +39,7 @@ export interface Joiner {
   readonly incarnation: Incarnation
 }
 
-/** Slots that are on their way from one chain to another. Both chains name the same move. */
+/** A move of slots from one chain to another. The configurations of both chains contain the same move. */
 export interface SlotMove {
   /** Greater than the number of every earlier move of the two chains. */
   readonly number: number
@@ -44,8 +49,8 @@ export interface SlotMove {
 }
 
 /**
- * The members of a chain in one epoch, head first. Only the manager writes it, by compare-and-set on its
- * znode. Everybody obeys the highest epoch that they have seen (traps 1, 21).
+ * The members of a chain in one epoch, head first. Only the manager writes a configuration, by
+ * compare-and-set on its znode. Every process follows the highest epoch that it has seen (traps 1, 21).
  */
 export interface ChainConfig {
   readonly chain: ChainId
@@ -53,25 +58,25 @@ export interface ChainConfig {
   readonly members: readonly Member[]
   readonly joining: Joiner | null
   readonly slots: readonly SlotRange[]
-  /** Set if the head is to end its writes, because the next configuration may make it the tail. */
+  /** Set if the head must stop accepting writes, because the next configuration may make it the tail. */
   readonly yielding?: true
-  /** The move that this chain takes part in. Absent: none. */
+  /** The slot move that this chain takes part in, if any. */
   readonly moving?: SlotMove
   /**
-   * The last move that has ended, and the other chain that took part in it. Both configurations were written
-   * in one transaction. Absent: the chain has the slots that it was created with.
+   * The last finished slot move, and the other chain that took part in it. Both configurations were written
+   * in one transaction. Absent if the chain still has the slots that it was created with.
    */
   readonly moved?: { readonly number: number; readonly with: ChainId }
-  /** The version of the entry by which the chain has last given slots away. Absent: it never has. */
+  /** The version of the last entry with which the chain gave slots away. Absent if it never gave any away. */
   readonly givenUpTo?: number
   /**
-   * Marks the last configuration of a chain, which has neither members nor slots. It is kept for ever, so
-   * that servers and clients that were away hear of the end, and no other chain gets the name.
+   * Marks the last configuration of a removed chain, which has neither members nor slots. It is kept forever,
+   * so that servers and clients that were offline learn of the removal, and the name is not reused.
    */
   readonly removed?: true
   /**
-   * The version of the protocol that the members may use, also in entries. Every member has it, and so will
-   * every server that joins. Ask `protocolVersionOf`.
+   * The protocol version that the members may use, in messages and in entries. Every member supports it, and
+   * so must every server that joins. Read it with `protocolVersionOf`.
    */
   readonly protocolVersion?: number
 }
@@ -82,12 +87,12 @@ export const positionOf = (config: ChainConfig, server: ServerId) =>
   config.members.findIndex((member) => member.server === server)
 export const memberOf = (config: ChainConfig, server: ServerId): Member | null =>
   config.members.find((member) => member.server === server) ?? null
-/** The number of the last move of slots that has ended; 0: there was none. */
+/** Returns the number of the last finished slot move, or 0 if there was none. */
 export const lastMoveOf = ({ moved }: ChainConfig): number => moved?.number ?? 0
 /** Whether a chain's slots have ever changed, or are about to. Most chains need no code for moves. */
 export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
-/** Whether a chain was added and has never had a slot, so that it has acknowledged no write of a key. */
+/** Whether a chain has never owned a slot. Such a chain has never acknowledged a write of a key. */
 export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
 /** Returns the version of the protocol that a chain may use, or the newest that a registered server speaks. */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
@@ -137,7 +142,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
   v.check(namesEachServerOnce, 'a configuration that names each server once'),
 )
 
-/** Checks what a znode or a peer says. @returns null if it is no configuration. */
+/** Parses and validates a configuration from a znode or a peer. @returns null if it is invalid. */
 export const configFromJson = (json: string): ChainConfig | null => parseJson(chainConfigSchema, json)
 
 /** Ignores the mark `removed` on a chain that still has members or slots. */
@@ -151,10 +156,16 @@ function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
   return new Set(servers).size === servers.length
 }
 
-/** The receivers of a message from another chain, whose sender need not know the members of theirs. */
+/**
+ * The receivers of a message to another chain. They can be named by role, so the sender need not know that
+ * chain's members.
+ */
 export type Addressee = 'head' | 'members' | { readonly server: ServerId }
 
-/** Returns who they are by a configuration of their chain. Null: none is known. */
+/**
+ * Returns the servers that `to` means in the receiving chain. `config` is null if its configuration is
+ * unknown.
+ */
 export function addressed(
   to: Addressee,
   config: ChainConfig | null,

@@ -4,35 +4,36 @@ import type { Entry, Origin } from './entry.ts'
 import type { ChainId, Epoch, Incarnation, Key, Millis, Position, Seq, SessionId } from './ids.ts'
 
 /**
- * Everything that replicas of one chain say to each other. Each message carries its sender's epoch. If that
- * is lower than the receiver's, the message changes nothing and is answered with the newer configuration. If
- * it is higher, the receiver fetches that configuration first. Any message may be lost with its link; the
+ * All messages between the replicas of a chain. Each message carries its sender's epoch. If that is lower
+ * than the receiver's, the message changes nothing and is answered with the newer configuration. If it is
+ * higher, the receiver fetches that configuration first. Any message may be lost when a link breaks, but the
  * transport neither reorders nor duplicates.
  */
 export type ChainMessage =
   /**
-   * Successor (or joiner) to predecessor (or tail): "this is what I hold; go on from there". It is sent for
-   * every new pair or incarnation, when a gap in `append` is noticed, and again until `link-accept` comes.
+   * Successor to predecessor, or joiner to tail: "this is my log's position; continue from there". It is sent
+   * when the neighbour or an incarnation changes, or when entries are missing before an `append`. It is
+   * repeated until `link-accept` arrives.
    */
   | {
       readonly type: 'link-request'
       readonly epoch: Epoch
-      /** The sender's incarnation. A request of an earlier incarnation is void. */
+      /** The sender's incarnation. A request from an earlier incarnation is ignored. */
       readonly incarnation: Incarnation
       /** Numbers the sender's attempts, so that a late `link-accept` of an earlier one is dropped. */
       readonly attempt: number
       readonly last: Position
       readonly commit: Position
       /**
-       * The snapshot that the sender is receiving from this peer. 0: its state is whole. -1: it has an
-       * incomplete snapshot of another peer.
+       * The number of the snapshot that the sender is receiving from this peer. 0 if its state is complete,
+       * and -1 if it has an incomplete snapshot from another peer.
        */
       readonly transfer: number
     }
   /**
-   * The predecessor's answer. The successor drops every entry above `from`, which is in both logs, and
-   * expects `append` to go on at `from.seq + 1`. If `transfer` is not the snapshot that it is receiving, it
-   * forgets everything, and the pages of the state at (or after) `from` come as well.
+   * The predecessor's reply to `link-request`. `from` is a position in both logs. The successor drops its
+   * entries after `from`, and the next `append` starts at `from.seq + 1`. If `transfer` names a new snapshot,
+   * the successor discards its state, and also receives snapshot pages with the state at or after `from`.
    */
   | {
       readonly type: 'link-accept'
@@ -41,21 +42,22 @@ export type ChainMessage =
       readonly attempt: number
       readonly from: Position
       /**
-       * 0: no snapshot. The request's own number: that snapshot goes on, and its pages count from 0 again.
-       * Another number: a new snapshot begins.
+       * The number of the snapshot, or 0 if none is needed. If it equals the request's number, that snapshot
+       * resumes, and its pages count from 0 again. Otherwise a new snapshot begins.
        */
       readonly transfer: number
       /**
-       * The sender's newest entry. A joiner that durably holds it has caught up. A member that waits for a
-       * handoff serves from there on.
+       * The sender's newest entry. A joiner has caught up when this entry is durable there. A new member
+       * starts to serve once it has this entry.
        */
       readonly last: Seq
       /** Whether the sender may hand off: it serves, and has adopted this epoch. */
       readonly serving: boolean
     }
   /**
-   * Down the chain: entries after `previous`, and the least `durable` of the sender and all above it
-   * (ARCHITECTURE §3.1). Without entries it is a heartbeat, or reports a new `upstreamDurable` or `commit`.
+   * Predecessor to successor: the entries after `previous`. `upstreamDurable` is the highest seq that is
+   * durable at every replica from the head to the sender (ARCHITECTURE §3.1). Without entries, the message is
+   * a heartbeat, or reports a new `upstreamDurable` or `commit`.
    */
   | {
       readonly type: 'append'
@@ -70,8 +72,8 @@ export type ChainMessage =
       readonly sentAt: Millis
     }
   /**
-   * Up the chain: the commit watermark, which is cumulative and idempotent (trap 5). `received` tells the
-   * predecessor what it need not send again.
+   * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative and idempotent
+   * (trap 5). The entries up to `received` need not be sent again.
    */
   | {
       readonly type: 'ack'
@@ -82,8 +84,8 @@ export type ChainMessage =
       readonly echo: Millis
     }
   /**
-   * One page of a snapshot, read from the source's store when it was sent. The snapshot is fuzzy, and entries
-   * repair it.
+   * One page of a snapshot, read from the source's store at the time of sending. So the pages are from
+   * different moments (a fuzzy snapshot), and the entries that are sent with them make the state consistent.
    */
   | {
       readonly type: 'snapshot-page'
@@ -103,8 +105,8 @@ export type ChainMessage =
   /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). */
   | { readonly type: 'version-query'; readonly epoch: Epoch; readonly query: number }
   /**
-   * The tail's answer. `commit` is null if the tail has no lease or does not serve yet. The asker then uses a
-   * barrier.
+   * The tail's reply. `commit` is null if the tail has no lease or does not serve yet. The replica then sends
+   * a barrier.
    */
   | {
       readonly type: 'version-reply'
@@ -112,12 +114,15 @@ export type ChainMessage =
       readonly query: number
       readonly commit: Seq | null
     }
-  /** Any replica to the head, then down the chain like a write. The tail answers it (ARCHITECTURE §6). */
+  /**
+   * Confirms strong reads without a lease. A replica sends it to the head, it travels down the chain like a
+   * write, and the tail replies (ARCHITECTURE §6).
+   */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }
   /**
-   * Any replica to the head: "by my clock these keys are past their time; are they by yours?" It is repeated
-   * with the same number until it is answered.
+   * Any replica to the head: "these keys have expired by my clock; have they expired by yours?" It is
+   * repeated with the same number until it is answered.
    */
   | {
       readonly type: 'expiry-query'
@@ -126,8 +131,8 @@ export type ChainMessage =
       readonly keys: readonly Key[]
     }
   /**
-   * The head's verdict. Its wall clock showed `wallMs`, and the entries up to `upTo` delete those of the keys
-   * that had expired by then. An answer to another query than the open one is dropped.
+   * The head's reply to `expiry-query`. Its wall clock showed `wallMs`, and the entries up to `upTo` delete
+   * the queried keys that had expired by then. A reply to any query but the pending one is dropped.
    */
   | {
       readonly type: 'expiry-verdict'
@@ -136,58 +141,65 @@ export type ChainMessage =
       readonly wallMs: Millis
       readonly upTo: Seq
     }
-  /** "Your epoch is old; this is the newest that I know." */
+  /** Sends the newest known configuration to a replica that has an older epoch. */
   | { readonly type: 'config'; readonly epoch: Epoch; readonly config: ChainConfig }
-  /** "Yours is newer; send it to me." */
+  /** Requests the configuration from a replica that has a newer epoch. */
   | { readonly type: 'config-request'; readonly epoch: Epoch }
   /**
-   * Head of a chain to the head of another one: "what comes next of the slots that I am to take over?" The
-   * epoch is that of the asker's chain. Its answer names the same request.
+   * Slot move, from the target chain's head to the source chain's head: requests the next page of keys. The
+   * epoch is that of the target chain. The reply repeats `request`.
    */
   | {
       readonly type: 'slots-request'
       readonly epoch: Epoch
-      /** The asker's chain. */
+      /** The target chain, which sends this request. */
       readonly chain: ChainId
       readonly request: number
       /** The number of the move. */
       readonly move: number
-      /** Everything up to here in the source's log was copied. Null: nothing was. */
+      /** The position in the source's log up to which changes were copied, or null at the start. */
       readonly upTo: Position | null
-      /** The keys up to this one were copied. Null: none were. */
+      /** The last key that was copied, or null at the start. */
       readonly after: Key | null
       /** Whether all keys were copied, so that only changes are missing. */
       readonly hasAll: boolean
     }
   /**
-   * The answer: keys with their versions as they stand at `upTo`. The epoch is that of the source's chain.
-   * Whoever applies it has exactly what the source has committed, for the keys up to `after`.
+   * The reply to `slots-request`: keys with their versions at position `upTo`. The epoch is that of the
+   * source chain. After applying it, the target has exactly the source's committed state for the keys up to
+   * `after`.
    */
   | {
       readonly type: 'slots-page'
       readonly epoch: Epoch
-      /** The epoch of the request. The asker drops the answer if its own chain has another epoch by now. */
+      /** The epoch of the request. The target drops the page if its own chain has changed epoch since. */
       readonly askedIn: Epoch
       readonly request: number
       readonly items: readonly MovedItem[]
-      /** Null: the source no longer has the changes since the position that was asked for. */
+      /**
+       * The page's position in the source's log. Null if the source no longer has the changes since the
+       * requested position.
+       */
       readonly upTo: Position | null
       readonly after: Key | null
       readonly hasAll: boolean
-      /** Whether the source has given the slots up by an entry that has committed, so that this is all. */
+      /** Whether this is the last page: the entry with which the source gives up the slots has committed. */
       readonly isLast: boolean
-      /** No version in these slots is greater. */
+      /** An upper bound for the versions of all keys in these slots. */
       readonly version: Seq
     }
   /**
-   * A replica that has given slots up, to every member of the chain that takes them over: "has this move not
-   * ended yet?" The epoch is that of the asker's chain.
+   * From a replica that has given up slots to every member of the target chain: "is this move still
+   * unfinished?" The epoch is that of the sender's chain.
    */
   | { readonly type: 'slots-query'; readonly epoch: Epoch; readonly move: number; readonly query: number }
-  /** The answer "it has not, so we have not written the slots". It repeats the query's epoch and number. */
+  /**
+   * The reply to `slots-query`: the move is unfinished, so the target has not written to the slots. It
+   * repeats the query's epoch and number.
+   */
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
 
-/** A key on its way to another chain. */
+/** A key that is copied to another chain in a slot move. */
 export interface MovedItem {
   readonly key: Key
   /** Null: the key was deleted. */

@@ -18,8 +18,8 @@ export interface RequestIdentity {
   /** Every request of the session below this number was answered, so its result may be forgotten. */
   readonly answeredBelow: RequestNumber
   /**
-   * Requests of the session that must take effect before this one, and have not been answered. The head
-   * answers `OUT_OF_ORDER` unless it has carried out all of them. Absent: there are none.
+   * Unanswered requests of the session that must be applied before this one. The head replies `OUT_OF_ORDER`
+   * unless it has executed all of them. Absent if there are none.
    */
   readonly after?: readonly RequestNumber[]
 }
@@ -43,15 +43,21 @@ export type ClientMessage =
       readonly chain: ChainId
       readonly command: ReadCommand
       readonly options: ReadOptions
-      /** Asks for a delegation. Only a strong read of one key may ask. Absent: the client wants none. */
+      /**
+       * Requests a delegation: the right to answer reads of this key from the client's cache. Allowed only in
+       * a strong read of one key.
+       */
       readonly delegate?: true
     }
   /**
-   * Gives back the delegation that came with the reply to `call`: the client no longer answers reads by it.
-   * It gets no reply.
+   * Returns the delegation that came with the reply to `call`: the client no longer answers reads of the key
+   * from its cache. There is no reply.
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
-  /** Asks any replica for changes. It answers when there is one, or after a while without one. */
+  /**
+   * Requests a page of the changefeed from any replica. The reply comes when there is a change, or after a
+   * timeout.
+   */
   | {
       readonly type: 'changes'
       readonly call: number
@@ -62,7 +68,10 @@ export type ClientMessage =
   /** Asks one server for its own status. The reply is the same JSON as at its http listener. */
   | { readonly type: 'status-request'; readonly call: number }
 
-/** Messages from a data server to a native client: exactly one for each call, and recalls. */
+/**
+ * Messages from a data server to a native client: exactly one reply for each call, and recalls of
+ * delegations.
+ */
 export type ServerMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
   | { readonly type: 'read-reply'; readonly call: number; readonly result: ReadResult }
@@ -74,8 +83,11 @@ export type ServerMessage =
       readonly failure: Failure
       readonly map: ClusterMap | null
     }
-  /** A server also sends it by itself, with `call` 0, when it hears of a new server or address. */
+  /** The server also sends this unasked, with `call` 0, when it learns of a new server or address. */
   | { readonly type: 'map-reply'; readonly call: number; readonly map: ClusterMap }
   | { readonly type: 'status-reply'; readonly call: number; readonly json: string }
-  /** A write waits for the delegation that came with the reply to `call`. The client answers `returned`. */
+  /**
+   * Recalls the delegation that came with the reply to `call`, because a write waits for it. The client
+   * replies `returned`.
+   */
   | { readonly type: 'recall'; readonly call: number; readonly chain: ChainId; readonly key: Key }

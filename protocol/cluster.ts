@@ -9,36 +9,39 @@ import { SLOT_COUNT } from './slots.ts'
 export const DURABILITIES = ['sync', 'interval', 'memory'] as const
 export type Durability = (typeof DURABILITIES)[number]
 
-/** The content of `/catenary/cluster`. The manager that found none has written it once. */
+/** The content of the znode `/catenary/cluster`. The first manager of a cluster creates it. */
 export interface ClusterOptions {
   /** A random id. Data directories remember it, so that one cluster's data never enter another. */
   readonly clusterId: string
   /** Number of chains that the cluster has ever had. Their names are c0, c1, and so on. */
   readonly chainCount: number
-  /** Chains that are to give their slots away and be removed, or have been removed. Absent: none. */
+  /** Chains that are being emptied and removed, or have been removed. Absent if there are none. */
   readonly unwantedChains?: readonly ChainId[]
-  /** Number of members that each chain should have. It can change at any time: ask `membersWanted`. */
+  /**
+   * Number of members that each chain should have. It can change at any time: read it with `membersWanted`.
+   */
   readonly replicationFactor: number
-  /** Chains that should have another number of members. Absent: none. */
+  /** Overrides `replicationFactor` for single chains. */
   readonly chainReplicas?: Readonly<Record<ChainId, number>>
   readonly durability: Durability
   readonly replication: Replication
-  /** Whether the manager moves members by itself to even out the work of the servers. Absent: it does not. */
+  /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
   readonly autoBalance?: boolean
   /**
-   * Length of the data servers' coordinator sessions, and so the longest time until a dead server is noticed.
+   * The timeout of the data servers' coordinator sessions, and so the longest time until a dead server is
+   * noticed.
    */
   readonly sessionTimeoutMs: number
   /**
-   * How often an operator has recovered the coordinators. Servers follow no tree of an earlier generation,
-   * because its coordinators were given up. Absent: 0.
+   * How many times an operator has recovered the cluster on new coordinators. Servers ignore a znode tree of
+   * an earlier generation, because its coordinators were abandoned. Absent means 0.
    */
   readonly generation?: number
-  /** How often an operator has changed these options. Absent: 0. */
+  /** How many times an operator has changed these options. Absent means 0. */
   readonly revision?: number
   /**
-   * The cluster that new coordinators had founded before this one was recovered there. A manager of that
-   * cluster goes on with this one.
+   * The id of the cluster that was created on the new coordinators before this cluster was recovered there. A
+   * manager of that cluster switches to this one.
    */
   readonly replaced?: string
 }
@@ -67,7 +70,7 @@ export const membersWanted = (
 export const isWanted = ({ unwantedChains }: ClusterOptions, chain: ChainId): boolean =>
   unwantedChains?.includes(chain) !== true
 
-/** Returns the options that an operator has changed last, of those that several servers remember. */
+/** Returns the options with the highest revision, among the copies that several servers have stored. */
 export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions | null =>
   known.reduce<ClusterOptions | null>(
     (newest, one) => (newest === null || (one.revision ?? 0) > (newest.revision ?? 0) ? one : newest),
@@ -75,13 +78,14 @@ export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions 
   )
 
 /**
- * The content of `/catenary/servers/<id>` (ephemeral): a living server, its incarnation, its addresses, and
- * what is on its disk.
+ * The content of the ephemeral znode `/catenary/servers/<id>`: a live server's incarnation, its addresses,
+ * and the data on its disk.
  */
 export interface ServerRegistration {
   readonly server: ServerId
   /**
-   * The cluster whose data it holds. Managers of other clusters leave it alone. Absent: no manager does.
+   * The cluster whose data the server holds. Managers of other clusters ignore the server. If absent, any
+   * manager may use it.
    */
   readonly clusterId?: string
   readonly incarnation: Incarnation
@@ -90,15 +94,17 @@ export interface ServerRegistration {
   readonly httpPort: number
   /** Port of its Redis listener. Absent or 0: it has none. */
   readonly redisPort?: number
-  /** Port where Redis clients read the chains that it follows. Absent or 0: it has none. */
+  /**
+   * Port on which Redis clients read from chains whose head is another server. Absent or 0 if there is none.
+   */
   readonly redisReplicaPort?: number
   /** The failure domain. Members of one chain are spread over zones. */
   readonly zone: string
   /** Identity of the data directory. */
   readonly dataId: string
   /**
-   * Chains whose data this directory holds as a member. This lets the last serving member of a chain return,
-   * and no other server.
+   * The chains for which this data directory holds a member's data. With it, the manager lets only the last
+   * serving member restart a chain that has lost all members.
    */
   readonly holds: Readonly<
     Record<
@@ -108,57 +114,62 @@ export interface ServerRegistration {
         readonly last: number
         readonly commit: number
         /**
-         * An entry of the log that the server cannot read. It cannot return by itself then: only an
-         * operator's reset lets it seed the chain.
+         * The seq of a log entry that the server cannot read. The server then cannot restart the chain
+         * automatically, but only after an operator's reset.
          */
         readonly unreadable?: number
       }
     >
   >
   /**
-   * The newest epoch of each chain that this server has heard of, whether it was a member or not. A tree with
-   * an older configuration has lost changes. Absent: `holds` is all that is known.
+   * The newest epoch of each chain that this server has seen, as a member or not. If the coordinators have an
+   * older epoch, they have lost changes. If absent, only the epochs in `holds` are known.
    */
   readonly seen?: Readonly<Record<ChainId, Epoch>>
-  /** Approximate size of each chain in this server's stores. Absent: it has not told yet. */
+  /** Approximate size of each chain in this server's stores. Absent until the server has reported it. */
   readonly bytes?: Readonly<Record<ChainId, number>>
-  /** What an acknowledged write rests on there at the moment. Absent: it has not told yet. */
+  /** The durability mode that the server currently uses. Absent until the server has reported it. */
   readonly durability?: Durability
-  /** Length of its coordinator session. Absent: unknown. */
+  /** The timeout of the server's coordinator session, if known. */
   readonly sessionTimeoutMs?: number
   /**
-   * The setting of the cluster that this session has asked for. Absent: the server does not follow that
-   * setting, because it has its own.
+   * The cluster's `sessionTimeoutMs` that the server requested for this session. Absent if the server has its
+   * own setting.
    */
   readonly followedTimeoutMs?: number
   /** Set by a server that is being stopped or emptied by its operator. */
   readonly draining: boolean
-  /** Whether its disk has no room for another chain, so that it is no spare. Absent: it has room. */
+  /** Whether the disk has no room for another chain, so that the server cannot be a spare. Default: false. */
   readonly full?: boolean
-  /** The newest version of the protocol that it speaks. Ask `protocolVersionOf`. */
+  /** The newest protocol version that the server supports. Read it with `protocolVersionOf`. */
   readonly protocolVersion?: number
 }
 
 /**
- * The content of `/catenary/chains/<id>/synced/<server>` (ephemeral). A report about another epoch than the
- * configuration's is void (trap 14).
+ * The content of the ephemeral znode `/catenary/chains/<id>/synced/<server>`. The manager ignores a report
+ * whose epoch is not that of the configuration (trap 14).
  */
 export interface ReplicaReport {
   readonly server: ServerId
   readonly incarnation: Incarnation
   readonly epoch: Epoch
   /**
-   * synced: the joiner has caught up. serving: it was handed off to. left: it stopped answering reads.
-   * yielded: the head holds new writes back, and all its entries have committed.
-   * failed: it cannot take part. member: there is nothing to report but `suspects`.
+   * The state that the replica reports to the manager.
+   *
+   * - `synced`: the joiner has caught up.
+   * - `serving`: the new member has received the handoff.
+   * - `left`: the leaving member has stopped answering reads.
+   * - `yielded`: the head holds new writes back, and all its entries have committed.
+   * - `failed`: the replica cannot take part in the chain.
+   * - `member`: there is nothing to report but `suspects`.
    */
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
-  /** A neighbour whose link has stalled although both ends live (traps 15, 16); null: none. */
+  /** A neighbour whose link has stalled although both servers are alive (traps 15, 16), or null. */
   readonly suspects: ServerId | null
   /**
-   * The move whose slots are whole on this server's disk, and the source's epoch and version at which they
-   * were given up. A member of the source says so, without a version, when its disk has the entry that gives
-   * them up. Absent: no move is that far.
+   * Progress of a slot move. A member of the target chain sets it when all moved keys are on its disk, with
+   * the epoch and version at which the source gave up the slots. A member of the source chain sets it,
+   * without a version, when the entry that gives up the slots is on its disk.
    */
   readonly took?: { readonly move: number; readonly epoch: Epoch; readonly version?: number }
 }
@@ -169,9 +180,11 @@ export interface ReplicaReport {
 export interface ClusterMap {
   readonly clusterId: string
   readonly chains: readonly ChainConfig[]
-  /** The members that answer strong reads. Absent: any. All members answer weak reads. */
+  /** The members that answer strong reads. Default: `any`. All members answer weak reads. */
   readonly readers?: Readers
-  /** Whether replicas delegate reads of keys to clients that ask for it. Absent: they do not. */
+  /**
+   * Whether replicas grant delegations, with which clients answer reads from their caches. Default: false.
+   */
   readonly delegates?: boolean
   readonly addresses: Readonly<
     Record<ServerId, { readonly host: string; readonly port: number; readonly zone: string }>

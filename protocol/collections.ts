@@ -1,32 +1,32 @@
 /**
- * Values with parts, such as hashes, as items of a store that knows only keys and values. A collection has a
- * *root* under its own key, and each of its parts is an item of its own. So a change of one part costs no
- * more than that part, in memory, in the log and on the way down the chain.
+ * Stores collections, such as hashes, in a store that knows only keys and values. A collection has a *root*
+ * under its own key, and each of its *parts* is a separate item. So changing one part costs only the size of
+ * that part, in memory, in the log and in replication.
  *
- * Every change of a part also writes the root anew. So the root's version is that of the collection, and a
+ * Every change of a part also rewrites the root. So the root's version is that of the collection, and a
  * replica that has a dirty part also has a dirty root.
  *
- * The parts name their collection by its key and by the seq that created it. Whoever deletes or replaces the
- * root thereby deletes the collection at once. Its parts, which can no longer be reached, are left to a
- * *tombstone*, by which the head finds and deletes them later.
+ * The key of a part contains the collection's key and the seq that created the collection. So deleting or
+ * replacing the root deletes the collection at once. A *tombstone* records the unreachable parts, and the
+ * head deletes them later.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
-/** No key of a client begins with this. */
+/** The prefix of internal keys. No key of a client begins with it. */
 const AREA = '\0catenary\0'
 export const RESERVED = asKey(AREA)
-/** The greatest key that is reserved: no other key lies between the area and it. */
+/** The greatest reserved key. It sorts directly after all keys that begin with `AREA`. */
 export const AREA_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
-/** Makes a key that no client can have. Its first letter must not be that of parts or tombstones. */
+/** Returns an internal key. `name` must not begin with `p` or `g`, which parts and tombstones use. */
 export const asReserved = (name: string): Key => asKey(AREA + name)
-/** No value of a client begins with these bytes. */
+/** The first bytes of every root. No value of a client begins with them. */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
 
-/** The types of collections, by the byte that stands for each in its root. */
+/** The types of collections. A root stores its type as the index in this list. */
 export const COLLECTIONS = ['hash', 'set', 'zset', 'list'] as const
 export type CollectionType = (typeof COLLECTIONS)[number]
 
@@ -34,7 +34,7 @@ export interface Root {
   readonly type: CollectionType
   /** The seq of the entry that created the collection. With the key, it identifies the collection. */
   readonly born: Seq
-  /** The numbers that the type keeps: first that of the members. */
+  /** Counters that depend on the type. The first one is the number of members. */
   readonly counts: readonly number[]
 }
 
@@ -57,7 +57,7 @@ export function rootToBytes({ type, born, counts }: Root): Uint8Array {
   return bytes
 }
 
-/** Reads a root. @returns null: this is a plain value. */
+/** Decodes a root. @returns null for a plain value. */
 export function rootOf(value: Uint8Array): Root | null {
   if (!isRoot(value)) return null
   const numbers: number[] = []
@@ -70,7 +70,7 @@ export function rootOf(value: Uint8Array): Root | null {
   return { type: COLLECTIONS[value[MARK.length] ?? 0] ?? 'hash', born: asSeq(born), counts }
 }
 
-/** Seven bytes, one for each character, which sort like the numbers from 0 to 2^53 - 1. */
+/** Encodes a number from 0 to 2^53 - 1 as seven one-byte characters. The strings sort like the numbers. */
 export function numberText(number: number): string {
   let text = ''
   for (let rest = number, i = 0; i < NUMBER_BYTES; i++) {
@@ -80,42 +80,45 @@ export function numberText(number: number): string {
   return text
 }
 
-/** The beginning of the keys of all parts of a collection. */
+/** Returns the key prefix of all parts of a collection. */
 export const partsOf = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
 /** The key of the tombstone of a collection. */
 export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
 
-/** The beginning of the keys of the parts that a tombstone stands for. */
+/** Returns the key prefix of the parts that belong to a tombstone. */
 export const partsIn = (tombstone: Key): Key => asKey(PART + tombstone.slice(TOMBSTONE_PREFIX.length))
 
 const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)
 
 /**
- * The letter of the parts that hold members, such as the fields of a hash. It comes behind the beginning of
- * the keys of all parts. A type may have parts of other kinds, with other letters.
+ * For each type, the letter that marks the parts that hold members, such as the fields of a hash. In a part's
+ * key, it follows the prefix from `partsOf`. A type may have other kinds of parts, with other letters.
  */
 export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
-/** The position of a member, and then its name, follow the letter. In a list, the member's number does. */
+/**
+ * The size of a member's position. In a part's key, the letter is followed by this position and the member's
+ * name, or in a list by the member's number.
+ */
 export const POSITION_BYTES = 4
 
-/** A part as its key tells it. */
+/** The fields that are encoded in the key of a part. */
 export interface Part {
   /** The key of its collection. */
   readonly key: Key
-  /** The beginning of the keys of all parts of its collection. */
+  /** The key prefix of all parts of its collection. */
   readonly siblings: Key
-  /** The type of the collection; null: the part does not hold a member. */
+  /** The type of the collection, or null if the part does not hold a member. */
   readonly type: CollectionType | null
   /** The name of the member, empty in a list. */
   readonly member: string
 }
 
-/** Reads the key of a part. @returns null: this is another key. */
+/** Decodes the key of a part. @returns null for any other key. */
 export function partIn(key: Key): Part | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2

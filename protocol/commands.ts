@@ -10,11 +10,11 @@ export interface Versioned {
   readonly expiresAtWallMs: Millis
 }
 
-/** Whether a version is past its time at this moment of a wall clock. */
+/** Whether a version has expired at the wall-clock time `wallMs`. */
 export const isExpired = (found: Versioned | null, wallMs: Millis): boolean =>
   found !== null && found.expiresAtWallMs !== 0 && found.expiresAtWallMs <= wallMs
 
-/** When a conditional write applies. Version 0 never exists. */
+/** The condition of a conditional write. No key ever has version 0. */
 export type Condition =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
@@ -27,10 +27,9 @@ export interface Compare {
 }
 
 /**
- * When a key expires after a write: at a moment of the wall clock (0: never), some time after the write, or
- * when it would have expired before. A time after the write travels as it is, and the head adds it to its own
- * clock, because the clocks of clients may be wrong. If the moment has passed, the write itself deletes the
- * value.
+ * When a key expires after a write: at a wall-clock time (`set`; 0 means never), after a duration (`span`),
+ * or as before (`keep`). The head adds a duration to its own clock, because the clocks of clients may be
+ * wrong. If the time has already passed, the write deletes the key.
  */
 export type Expiry =
   | { readonly type: 'set'; readonly atWallMs: Millis }
@@ -58,7 +57,7 @@ export type WriteCommand =
   | { readonly type: 'delete'; readonly key: Key; readonly condition: Condition | null }
   | { readonly type: 'append'; readonly key: Key; readonly value: Uint8Array }
   | { readonly type: 'prepend'; readonly key: Key; readonly value: Uint8Array }
-  /** Adds to a decimal integer in ASCII, as Redis has it. An absent key counts as 0. Range: ±(2^53 - 1). */
+  /** Adds to a decimal integer in ASCII, as in Redis. An absent key counts as 0. Range: ±(2^53 - 1). */
   | { readonly type: 'increment'; readonly key: Key; readonly by: number }
   /** Sets the value (`null` deletes) and returns the old version. */
   | {
@@ -79,29 +78,30 @@ export type WriteCommand =
       readonly writes: readonly Mutation[]
     }
   /**
-   * Runs a program on the newest versions, in one iteration of the head. Its changes are one entry, and its
-   * reply is the value of the only read in the `read-back` that answers it.
+   * Runs a program atomically at the head, on the newest versions. All its changes form one entry. The result
+   * is a `read-back` whose only read holds the program's reply.
    */
   | Call
   | { readonly type: 'open-session' }
   /**
-   * Asks what became of an earlier request of the same identity, whose keys may belong to another chain now.
-   * If the chain has never seen it, it is refused for good, and the answer is `refused` with `WRONG_CHAIN`.
+   * Asks for the result of an earlier write with the same identity, whose keys may have moved to another
+   * chain since. If the chain never received that write, it refuses it permanently, and replies `refused`
+   * with `WRONG_CHAIN`.
    */
   | { readonly type: 'settle' }
 
 /**
- * A program, such as a command of Redis, which the replicas' host understands and the chain does not. Its
- * `keys` are those that it declares: it may read and change them and what belongs to them. Other keys are
- * checked when it uses them.
+ * A call of a program, such as a batch of Redis commands. The server interprets `payload`; the chain does
+ * not. The program may read and change the declared `keys` and the parts of their collections. Other keys are
+ * checked when the program uses them.
  */
 export interface Call {
   readonly type: 'call'
   readonly keys: readonly Key[]
   readonly payload: Uint8Array
   /**
-   * The rights of whoever has sent the call, for keys that it does not declare. They never travel: the server
-   * that receives the call sets them.
+   * The caller's rights, for keys that the call does not declare. They are not sent: the server that receives
+   * the call sets them.
    */
   readonly senderGrants?: readonly { readonly role: 'read' | 'write' | 'admin'; readonly prefix: Key }[]
 }
@@ -110,11 +110,14 @@ export interface Call {
 export type Consistency =
   /** Linearizable. */
   | { readonly type: 'strong' }
-  /** Shows the newest version that this replica knows, committed or not. */
+  /** Returns the newest version that this replica has, committed or not. */
   | { readonly type: 'eventual' }
-  /** Shows no uncommitted version older than this. The chain must have been heard within that time. */
+  /**
+   * Returns no uncommitted version older than `maxAgeMs`. The replica must have had contact with its chain
+   * within that time.
+   */
   | { readonly type: 'bounded-age'; readonly maxAgeMs: Millis }
-  /** Shows at most this many versions beyond the committed one. */
+  /** Returns a version that is at most `maxVersions` ahead of the committed one. */
   | { readonly type: 'bounded-versions'; readonly maxVersions: number }
 
 export type ReadCommand =
@@ -130,21 +133,23 @@ export type ReadCommand =
       readonly after: Key | null
       readonly limit: number
       /**
-       * The number of the chain's last move of slots, as the asker knows it. Another one is refused: the
-       * asker would miss keys, or see them twice. Absent: the asker only wants what this chain has.
+       * The number of the chain's last slot move that the client knows. If it is out of date, the scan is
+       * refused, because the client would miss keys or see them twice. If absent, the scan returns the keys
+       * that this chain has now.
        */
       readonly lastMove?: number
     }
   /**
-   * Runs a program that changes nothing, at one commit point. It is a strong read, whatever consistency is
-   * asked for. Its reply is the only value that comes back.
+   * Runs a read-only program at one commit point. It is always a strong read. The result has one value, which
+   * is the program's reply.
    */
   | Call
 
 export interface ReadOptions {
   readonly consistency: Consistency
   /**
-   * The highest seq that the client has seen on this chain. A replica that has not reached it waits. 0: none.
+   * The session token: the highest seq that the client has seen on this chain, or 0. A replica that is behind
+   * it delays the read.
    */
   readonly atLeast: Seq
 }
@@ -154,18 +159,18 @@ export const STRONG_READ: ReadOptions = { consistency: { type: 'strong' }, atLea
 /** Asks for the changes of a chain after a position. */
 export interface ChangesCommand {
   readonly type: 'changes'
-  /** Only keys that begin with this are shown. */
+  /** Only changes of keys with this prefix are returned. */
   readonly prefix: Key
   /**
-   * The last entry that the asker has seen. Its epoch may be unknown, `NO_EPOCH`. Null: ask only for the
-   * chain's position.
+   * The last entry that the client has seen. Its epoch is `NO_EPOCH` if unknown. Null requests only the
+   * chain's current position.
    */
   readonly after: Position | null
-  /** A page ends with the entry that makes it this many changes long. */
+  /** A page ends with the entry at which it reaches this many changes. */
   readonly limit: number
   /** How long to wait if nothing has changed. The server has its own bound. */
   readonly waitMs: Millis
-  /** The number of the chain's last move that the asker knows. It only counts if `after` is null. */
+  /** The number of the chain's last slot move that the client knows. It is used only if `after` is null. */
   readonly lastMove?: number
 }
 
@@ -175,38 +180,38 @@ export interface ChangeRecord {
   readonly key: Key
   /** All writes of one transaction have the same seq. */
   readonly seq: Seq
-  /** The entry's epoch. After an operator's reset of the chain, a seq may come again under another epoch. */
+  /** The entry's epoch. After an operator has reset the chain, a seq may be reused in another epoch. */
   readonly epoch: Epoch
   /** Null: the key was deleted or has expired. */
   readonly value: Uint8Array | null
   readonly expiresAtWallMs: Millis
 }
 
-/** Changes in the order of their seqs. An entry is never cut. */
+/** A page of changes, in the order of their seqs. The changes of one entry are never split between pages. */
 export interface ChangesResult {
   readonly type: 'changes'
   readonly changes: readonly ChangeRecord[]
-  /** Everything up to here was looked at. Pass it as `after` to go on. */
+  /** The position up to which the log was read. Pass it as `after` to get the next page. */
   readonly next: Position
-  /** Set if slots leave the chain, or have come to it, at `next`. */
+  /** Set if slots move to or from the chain at position `next`. */
   readonly move?: FeedMove
 }
 
 /**
- * Joins the feeds of two chains where slots go from one to the other, so that a key's changes are shown in
- * their order.
+ * Links the changefeeds of two chains at a slot move, so that a client can deliver each key's changes in
+ * order.
  */
 export interface FeedMove {
   /** The other chain. */
   readonly chain: ChainId
   /**
-   * The slots have come from there: what follows may be shown only after that chain's changes up to this seq.
-   * Null: the slots go there, and their next changes are in the feed of that chain.
+   * If slots moved in from the other chain: deliver that chain's changes up to this seq before any later
+   * change of this chain. Null if slots moved out: their next changes are in the other chain's feed.
    */
   readonly upTo: Seq | null
 }
 
-/** Why a command does not fit the value that it found. */
+/** Why a command cannot be applied to the current value of its key. */
 type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN'
 
 /**
@@ -217,8 +222,8 @@ export type WriteResult =
   /** A condition did not hold, and nothing changed. `current` is the version that it saw, null if absent. */
   | { readonly type: 'unmatched'; readonly current: Versioned | null }
   /**
-   * The command does not fit the value that it found (an increment of text, an append to a hash).
-   * Nothing changed.
+   * The command cannot be applied to the current value (an increment of text, an append to a hash). Nothing
+   * changed.
    */
   | { readonly type: 'refused'; readonly code: Refusal; readonly message: string }
   /**
@@ -232,18 +237,18 @@ export type WriteResult =
       readonly reads: readonly (Versioned | null)[]
     }
 
-/** Lets a client answer strong reads of one key by itself. */
+/** A delegation lets a client answer strong reads of one key from its cache, for a limited time. */
 export interface Delegation {
-  /** It ends this long after the client has sent the read, less `DRIFT_BOUND`. */
+  /** The duration, counted from when the client sent the read. The client shortens it by `DRIFT_BOUND`. */
   readonly ms: number
   /**
-   * How many delegations the replica has asked this client to return. If the client has heard all of that,
-   * this delegation prolongs all others that it has from the replica. Otherwise a `recall` was lost.
+   * How many recalls the replica has sent to this client. If the client has received them all, this
+   * delegation also renews its other delegations from the replica. Otherwise a `recall` was lost.
    */
   readonly recalls: number
   /**
-   * The time that its key has left, counted like `ms`. This delegation ends then, even if `ms` is longer or
-   * others prolong it. Absent: the key does not expire.
+   * The time until the key expires, counted like `ms`. The delegation ends then, even if `ms` is longer or
+   * the delegation is renewed. Absent if the key does not expire.
    */
   readonly keyMs?: number
 }
@@ -252,37 +257,37 @@ export type ReadResult =
   | {
       readonly type: 'values'
       readonly values: readonly (Versioned | null)[]
-      /** False if any of the values may still vanish (weak reads only; trap 19). */
+      /** False if any value is uncommitted and may still be lost (weak reads only; trap 19). */
       readonly committed: boolean
       /**
        * The commit point that this answer reflects; if it is not committed, the last seq. Clients use it as
        * session token.
        */
       readonly at: Seq
-      /** Absent: the client must ask again next time. */
+      /** Set if the client may cache this value. */
       readonly delegation?: Delegation
     }
   | {
       readonly type: 'page'
       readonly keys: readonly Key[]
       readonly values: readonly Versioned[]
-      /** Whether there is more. Pass the last key as `after` to go on. */
+      /** Whether more keys follow. Pass the last key as `after` to get the next page. */
       readonly more: boolean
       readonly committed: boolean
       readonly at: Seq
       /**
-       * The number of the chain's keys at that commit point. Only a strong scan without a prefix is told it,
-       * and only if the replica knows it: it does not while it deletes what a move of slots has left.
+       * The number of the chain's keys at that commit point. It is set only for a strong scan without a
+       * prefix, and not while the replica is deleting keys left over from a slot move.
        */
       readonly keyCount?: number
       /**
-       * Set in an empty page after which there is more: the replica has passed many keys that belong to other
-       * chains because of a move. Pass it as `after` to go on.
+       * Set in an empty page if more keys follow: the replica has skipped many keys that belong to other
+       * chains because of a slot move. Pass it as `after` to get the next page.
        */
       readonly skippedTo?: Key
     }
 
-/** An error as it travels. The code decides, and the message explains. */
+/** An error in a message. Programs match on `code`; `message` is for people. */
 export interface Failure {
   readonly type: 'failure'
   readonly code: ErrorCode

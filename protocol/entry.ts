@@ -10,21 +10,21 @@ import {
 } from './ids.ts'
 
 /**
- * One write of one key in an entry. It is the resulting state and never the operation, so replicas only
- * store.
+ * One write of one key in an entry. It holds the resulting value and not the operation, so only the head
+ * evaluates commands.
  */
 export interface Write {
   readonly key: Key
   /** The new value; `null`: the key was deleted. */
   readonly value: Uint8Array | null
   /**
-   * Wall-clock time at which the head will delete the key; 0: never. For a deletion, it is when the head
-   * found the key expired; 0: a client deleted it.
+   * Wall-clock time at which the head will delete the key, or 0 for never. In a deletion, it is the time at
+   * which the head found the key expired, or 0 if a client deleted the key.
    */
   readonly expiresAtWallMs: Millis
 }
 
-/** The request that an entry answers. With it, a retry gets the first result. */
+/** The client request that caused an entry, and its result. A retry of the request gets the same result. */
 export interface Origin {
   readonly session: SessionId
   readonly requestNumber: RequestNumber
@@ -41,8 +41,8 @@ export interface SessionChange {
   /** Opens the session whose id is this entry's seq. */
   readonly opens?: boolean
   /**
-   * The owner of the session, as `ownerOf` names it. Absent: `OPERATORS`, who also own all sessions older
-   * than this field.
+   * The owner of the session, as `ownerOf` returns it. If absent, as in entries of older releases, the owner
+   * is `OPERATORS`.
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */
@@ -50,8 +50,8 @@ export interface SessionChange {
 }
 
 /**
- * An entry of a chain's log. Epoch and seq identify it: two heads may give the same seq, but at most one of
- * the two entries survives (trap 6).
+ * An entry of a chain's log. Epoch and seq together identify it: the heads of two epochs may assign the same
+ * seq, but at most one of the two entries survives (trap 6).
  */
 export interface Entry {
   readonly epoch: Epoch
@@ -60,18 +60,18 @@ export interface Entry {
   readonly writes: readonly Write[]
   readonly sessions: SessionChange | null
   /**
-   * The distance between the entry's seq and its version. Slots have come from a chain with greater versions,
-   * and the version of a key never goes back. Absent: 0.
+   * The entry's version minus its seq; absent means 0. It is positive after slots have moved in from a chain
+   * with higher versions, because the version of a key must never decrease.
    */
   readonly shift?: number
   /**
-   * Set if the entry only moves slots. It copies what another chain has written, or deletes what another
-   * chain owns now, and nobody who watches is shown it. Each write keeps the version that is given here.
+   * Set if the entry belongs to a slot move: it copies keys from another chain, or deletes keys that another
+   * chain now owns. The list has the version of each write. The changefeed omits such an entry.
    */
   readonly copied?: readonly Seq[]
 }
 
-/** Returns the version of what an entry writes. */
+/** Returns the version that an entry gives to the keys that it writes. */
 export const versionOf = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Seq => asSeq(seq + shift)
 
 /** Returns the version of one write of an entry. */
@@ -85,7 +85,7 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
   sessions: null,
 })
 
-/** Returns the approximate size of an entry in memory, for bounds. */
+/** Returns the approximate size of an entry in memory, for memory limits. */
 export function entryBytes(entry: Entry): number {
   let bytes = 120 + 8 * (entry.copied?.length ?? 0)
   for (const write of entry.writes) bytes += 60 + write.key.length + (write.value?.length ?? 0)

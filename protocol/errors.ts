@@ -21,11 +21,14 @@ export const ERRORS = {
   STALE_EPOCH: { outcome: 'definite', retry: 'after-refresh' },
   WRONG_CHAIN: { outcome: 'definite', retry: 'after-refresh' },
   OVERLOADED: { outcome: 'definite', retry: 'after-backoff' },
-  /** The head has not carried out a write that this one follows. The client deals with it by itself. */
+  /**
+   * The head has not executed an earlier write that must precede this one. The client library handles this
+   * itself.
+   */
   OUT_OF_ORDER: { outcome: 'definite', retry: 'after-earlier' },
   STORAGE_FAILED: { outcome: 'indefinite', retry: 'if-idempotent' },
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
-  /** The server that was asked does not belong to the cluster with which the client began. */
+  /** The server belongs to another cluster than the one that the client first connected to. */
   OTHER_CLUSTER: { outcome: 'definite', retry: 'never' },
   /** The client and the server have no version of the protocol in common. */
   INCOMPATIBLE_VERSION: { outcome: 'definite', retry: 'never' },

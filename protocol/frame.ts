@@ -1,14 +1,14 @@
 /**
  * Frames of the tcp transport: a length (u32, big-endian), then the payload. The first frame in each
- * direction of a connection is a hello. If both hellos ask for it, the frames of a proof follow (scram.ts).
- * This file knows nothing about sockets or what a payload means.
+ * direction of a connection is a hello. If both hellos ask for authentication, SCRAM frames follow
+ * (scram.ts). This file knows nothing about sockets or what a payload means.
  */
 import type { Versions } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
- * A payload that arrives in pieces gets its memory at once up to this size. A longer one gets it as its bytes
- * arrive.
+ * Up to this size, the buffer for an incomplete payload is allocated at once. A longer buffer grows as the
+ * bytes arrive.
  */
 const TRUSTED_BYTES = 1024 * 1024
 
@@ -33,9 +33,9 @@ export function encodeFrame(payload: Uint8Array): Uint8Array {
 }
 
 /**
- * Cuts a stream of bytes into payloads. A payload that lies in one chunk is a view of it. Any other one is
- * copied once; if it is long, into memory that doubles. So the work stays linear, and a false length costs
- * nothing.
+ * Splits a stream of bytes into payloads. A payload that lies within one chunk is returned as a view of that
+ * chunk. Any other payload is copied into a buffer that doubles as needed. So the work stays linear, and a
+ * wrong length cannot cause a huge allocation.
  *
  * @example
  * splitter.push(chunk)
@@ -57,7 +57,7 @@ export class FrameSplitter {
     this.frameBytesMax = frameBytesMax
   }
 
-  /** Whether a frame has begun and not ended. Ask only after `next` has returned null. */
+  /** Whether an incomplete frame is buffered. Valid only after `next` has returned null. */
   get isInside(): boolean {
     return this.#length >= 0 || this.#headerCount > 0
   }
@@ -68,8 +68,8 @@ export class FrameSplitter {
   }
 
   /**
-   * Adds bytes. Nobody may write to the chunk afterwards. Call `next` until it returns null before the next
-   * push.
+   * Adds bytes. The caller must not modify the chunk afterwards. Call `next` until it returns null before the
+   * next push.
    */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk
@@ -143,7 +143,8 @@ export interface Hello {
   /** The name of the sender. */
   readonly from: string
   /**
-   * The node that the dialler wants; '' if it knows only the address. Any other node closes the connection.
+   * The name of the intended receiver, or '' if the sender knows only the address. A node with another name
+   * closes the connection.
    */
   readonly to: string
   /** Name of the cluster. Nodes of two clusters with the same addresses must not mix. */
@@ -151,7 +152,8 @@ export interface Hello {
   /** Whether the sender can be dialled. If not, it is answered over this connection. */
   readonly listens: boolean
   /**
-   * `scram`: the sender proves who it is, and asks the same of the other side. Both sides must say the same.
+   * `scram` if the sender authenticates itself and requires the same of its peer. Both hellos must have the
+   * same value.
    */
   readonly auth: 'none' | 'scram'
   /** The versions of the protocol that the sender speaks. */
@@ -159,11 +161,11 @@ export interface Hello {
 }
 
 /**
- * The letters "CTNY". Read as a length, the first bytes of HTTP, TLS, RESP or ZooKeeper cannot pass for a
- * hello.
+ * The letters "CTNY", with which a hello begins. They keep the first bytes of HTTP, TLS, RESP or ZooKeeper
+ * from being mistaken for a hello.
  */
 const MAGIC = 0x43544e59
-/** Longest frame that is accepted before the hello and the proof are complete. */
+/** Longest frame that is accepted before the hello and authentication are complete. */
 export const HELLO_BYTES_MAX = 1024
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const
@@ -185,7 +187,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   return payload
 }
 
-/** @throws {FrameError} the payload is no hello. */
+/** @throws {FrameError} the payload is not a hello. */
 export function decodeHello(payload: Uint8Array): Hello {
   if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
   const flags = payload[5] ?? 0
@@ -201,7 +203,7 @@ export function decodeHello(payload: Uint8Array): Hello {
   }
   if (at + 1 < payload.length) throw new FrameError('hello has bytes after its end')
   const newest = payload[4] ?? 0
-  const versions = { oldest: payload[at] ?? newest, newest } // a hello without a range names one version
+  const versions = { oldest: payload[at] ?? newest, newest } // `oldest` is optional
   const [from = '', to = '', cluster = ''] = texts
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
   return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth, versions }

@@ -18,10 +18,7 @@ export type Epoch = Brand<number, 'Epoch'>
  * Position of an entry in its chain's log: consecutive, from 1, across epochs. 0 means "before the first".
  */
 export type Seq = Brand<number, 'Seq'>
-/**
- * Incarnation of a server as a member. After a restart, or with a new coordinator session, it takes a higher
- * one.
- */
+/** Numbers the incarnations of a server. It grows with each restart and with each new coordinator session. */
 export type Incarnation = Brand<number, 'Incarnation'>
 /** A client session on one chain. It is the seq of the entry that opened it, so it is never used twice. */
 export type SessionId = Brand<number, 'SessionId'>

@@ -37,7 +37,7 @@ export function parseJson<Value>(schema: Schema<Value>, text: string): Value | n
   return result.success ? result.output : null
 }
 
-/** @throws the error that `refuse` makes of a text such as `epoch: "7" is not a number`. */
+/** @throws the error that `refuse` creates from a description such as `epoch: "7" is not a number`. */
 export function parseJsonOrThrow<Value>(
   schema: Schema<Value>,
   text: string,
@@ -73,7 +73,7 @@ const EXPECTATIONS: Readonly<Record<string, string>> = {
   object: 'an object',
 }
 
-/** Says what a schema without a message of its own has expected. */
+/** Describes the expected value, for a schema that has no message of its own. */
 function expectationOf({ type, expected }: v.GenericIssue): string {
   if (expected === 'Object') return 'an object'
   if (type === 'picklist' || type === 'variant')
@@ -95,7 +95,7 @@ function shown({ input, received }: v.GenericIssue): string {
   }
 }
 
-// Values that many formats have.
+// Schemas that many formats share.
 
 export const count = v.message(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 'a whole number from 0 on')
 export const positiveCount = v.pipe(count, v.minValue(1, 'a whole number from 1 on'))
@@ -104,7 +104,7 @@ export const epoch = v.pipe(count, v.transform(asEpoch))
 export const seq = v.pipe(count, v.transform(asSeq))
 export const incarnation = v.pipe(count, v.transform(asIncarnation))
 
-/** Only plain names pass, because they become names of directories and peers. */
+/** Accepts only plain names, because they are used as names of directories and peers. */
 const plainName = v.pipe(v.string(), v.check(isNodeId, 'a name of letters, digits, - and _'))
 export const serverId = v.pipe(plainName, v.transform(asServerId))
 export const chainId = v.pipe(plainName, v.transform(asChainId))

@@ -1,6 +1,6 @@
 /**
- * The bounds of every field. Listeners, codec, log, store, snapshots, backups, changefeed and client all use
- * them, so what one part accepts, all others can read.
+ * The limits of every field. Listeners, codec, log, store, snapshots, backups, changefeed and client all use
+ * them, so every part can read what another part has accepted.
  */
 
 /**
@@ -13,7 +13,7 @@ export const NUMBER_MAX = Number.MAX_SAFE_INTEGER
  * at this moment, in the year 287396.
  */
 export const MILLIS_MAX = Number.MAX_SAFE_INTEGER
-/** The last moment that a `Date` can hold. It is shown in place of a later expiry. */
+/** The latest time that a `Date` can hold. A later expiry is reported as this time. */
 export const DATE_MS_MAX = 8.64e15
 
 export const isCount = (n: number): boolean => n >= 0 && Number.isSafeInteger(n)
@@ -28,7 +28,9 @@ export const VALUE_BYTES_MAX = 8 * 1024 * 1024
 export const READ_BYTES_MAX = 32 * 1024 * 1024
 /** Most bytes of all keys that one command or transaction names, and of all that it changes. */
 export const COMMAND_KEY_BYTES_MAX = 4 * 1024 * 1024
-/** A shorter key of a command counts as this many bytes, because it takes memory and time as well. */
+/**
+ * Each key of a command counts as at least this many bytes, because even a short key costs memory and time.
+ */
 export const COUNTED_KEY_BYTES_MIN = 128
 
 /** Adds up keys as `COMMAND_KEY_BYTES_MAX` counts them. */
@@ -38,26 +40,29 @@ export function countedKeyBytes(keys: readonly string[]): number {
   return bytes
 }
 
-/** Explains why these keys are too much for one command; null: they are not. */
+/** Returns why these keys exceed the limit of one command, or null if they do not. */
 export function tooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
   const bytes = countedKeyBytes(keys)
   if (bytes <= bytesMax) return null
   return `${keys.length} keys count as ${bytes} bytes, each as at least ${COUNTED_KEY_BYTES_MIN}; the limit is ${bytesMax}`
 }
 
-/** Most messages of a client in one payload. The work of one iteration must not keep all others waiting. */
+/** Most messages of a client in one payload, so that one client cannot delay all others for long. */
 export const CLIENT_MESSAGES_MAX = 16_384
-/** Most messages of a server in one payload. */
+/** Most messages in one payload between servers. */
 export const CHAIN_MESSAGES_MAX = 100_000
 /** Most replies to a client in one payload. */
 export const SERVER_MESSAGES_MAX = 262_144
-/** Most items of all lists in one payload. No iteration needs so many, and they cannot fill the memory. */
+/**
+ * Most list items in one payload. This is more than an iteration needs, and too few to exhaust the memory.
+ */
 export const PAYLOAD_ITEMS_MAX = 1_048_576
-/** Most list items in a payload of a client, which is decoded in one piece. The largest command has fewer. */
+/** Most list items in a client's payload, which is decoded without a pause. The largest command has fewer. */
 export const CLIENT_ITEMS_MAX = 65_536
 /**
- * A sender ends a payload before the message that would make it longer. Only a single message may be longer.
+ * A sender starts a new payload rather than exceed this size. Only a payload with a single message may be
+ * longer.
  */
 export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
-/** Longest text of a chain's configuration. No peer can make a JSON parser work through more. */
+/** Longest JSON text of a chain's configuration. It limits the parsing work that a peer can cause. */
 export const CONFIG_BYTES_MAX = 512 * 1024

@@ -1,6 +1,6 @@
 /**
- * Approximate sizes of messages, with which senders bound what is on its way. Every item of a list counts,
- * also an empty one, because receivers bound the number of items, too.
+ * Approximate sizes of messages, with which senders limit the bytes in flight. Even an empty list item has a
+ * size, because receivers also limit the number of items.
  */
 
 import type { ServerMessage } from './client-messages.ts'

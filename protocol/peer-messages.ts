@@ -1,4 +1,4 @@
-/** Everything that one data server says to another. */
+/** All messages between data servers. */
 import type { ChainMessage } from './chain-messages.ts'
 import { asChainId } from './ids.ts'
 
@@ -9,8 +9,8 @@ export type ReplicaMessage = ChainMessage | EncodedMessage
 
 /**
  * A message that its replication protocol has encoded itself, so that a new protocol needs no change to the
- * wire. All servers of a cluster run the same protocol. The chain's messages are not wrapped like this,
- * because that would copy every value once more.
+ * wire format. All servers of a cluster run the same protocol. The chain's messages are not wrapped like
+ * this, because that would copy every value once more.
  */
 export interface EncodedMessage {
   readonly type: 'encoded'
@@ -23,7 +23,7 @@ export interface PubSubMessage {
   readonly payload: Uint8Array
 }
 
-/** Stands for the chain of a message that is for no replica. */
+/** The chain id of a message that belongs to no chain, such as `pubsub`. */
 export const NO_CHAIN = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>

@@ -1,6 +1,6 @@
 /**
- * Programs: batches of Redis commands that a chain runs atomically. They travel as the requests that clients of Redis
- * send, and are answered by the replies that those clients get.
+ * Encodes programs: batches of Redis commands that a chain runs atomically. A program contains the requests
+ * as a Redis client sent them, and its answer contains the replies as that client will receive them.
  */
 import { type Grant, ROLES } from './access.ts'
 import { FieldWriter } from './codec/field-writer.ts'
@@ -23,29 +23,30 @@ export interface Arguments {
 export type Watched = ReadonlyMap<Key, Seq | null>
 
 /**
- * A program is often encoded while the message that takes it is being written. So it has a writer of its own.
+ * A program is often encoded while the main writer is in the middle of a message, so it needs a separate
+ * writer.
  */
 const writer = new FieldWriter()
 
-/** How a program is run. It travels as one byte: the version of RESP, and a bit for each of the others. */
+/** The options of a program. They are encoded in one byte: the version of RESP, and one bit for each flag. */
 export interface ProgramMode {
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
   readonly reportsKeys?: boolean
   /** Whether scripts may use undeclared keys in any slot of the chain. */
   readonly isOfProxy?: boolean
-  /** Whether the requests are separate reads, so that the replica may answer the first ones only. */
+  /** Whether the requests are independent reads, so that the replica may answer only the first few. */
   readonly mayEndEarly?: boolean
 }
 
 const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 0b10000]
 
 /**
- * Makes the call of a program from its requests.
+ * Encodes requests as the call of a program.
  *
- * @param options.keys - all that they declare. They must belong to one chain.
- * @param options.grants - the rights of the user for whom a Redis listener asks. Absent: there is no such
- * listener, so the program cannot publish.
+ * @param options.keys - all keys that the requests declare. They must belong to one chain.
+ * @param options.grants - the rights of the user, if a Redis listener makes the call. Without them, the
+ * program cannot publish messages.
  */
 export function encodeProgram(
   requests: readonly Arguments[],
@@ -96,7 +97,7 @@ export function readMode(reader: FieldReader): ProgramMode {
   }
 }
 
-/** Reads the rights at the end of a program. @returns null if there are none. */
+/** Reads the user's grants at the end of a program. @returns null if there are none. */
 export function readGrants(reader: FieldReader): readonly Grant[] | null {
   if (reader.done) return null
   return reader.list((from) => {
@@ -117,11 +118,14 @@ export type ProgramAnswer =
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
 
-/** The effects of a program that others than its client have to know. */
+/** The effects of a program that concern other clients than its caller. */
 export interface ProgramEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]
-  /** The keys that it has read, and those that it has changed. Both are empty unless they were asked for. */
+  /**
+   * The keys that the program has read, and the keys that it has changed. Both are empty unless `reportsKeys`
+   * was set.
+   */
   readonly read: readonly Key[]
   readonly changed: readonly Key[]
 }
@@ -147,7 +151,10 @@ export function encodeReplies(replies: Uint8Array, ends: readonly number[]): Uin
   return writer.end()
 }
 
-/** Adds messages to an answer. The Redis listener that asked sends them once the program has committed. */
+/**
+ * Adds published messages to an answer. The calling Redis listener delivers them once the program has
+ * committed.
+ */
 export function withMessages(answer: Uint8Array, messages: readonly Uint8Array[]): Uint8Array {
   if (messages.length === 0) return answer
   writer.begin()
@@ -185,13 +192,13 @@ function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Arr
 
 export const effectsIn = (answer: Uint8Array): ProgramEffects => divided(answer)
 
-/** Finds the answer to a program in the result of its call. The store has not refused it. */
+/** Decodes a program's answer from the result of its call. The store must not have refused the call. */
 export const programAnswerOf = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeAnswer(answerBytesOf(result))
 
 const NOTHING = new Uint8Array()
 
-/** Finds the same answer as it has travelled. */
+/** Returns a program's encoded answer from the result of its call. */
 export function answerBytesOf(result: WriteResult | ReadResult): Uint8Array {
   const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
   return values[0]?.value ?? NOTHING

@@ -1,16 +1,16 @@
 /**
- * The list of replication protocols, with what each one declares about itself. The manager, the servers, the
- * command line and the simulator ask this list, and never compare a protocol's name. It is data only, because
- * every process reads it. The code of the protocols is in replication/.
+ * The list of replication protocols and their traits. The manager, the servers, the command line and the
+ * simulator look up traits here, and never compare a protocol's name. The list is data only, because every
+ * process imports it. The code of the protocols is in replication/.
  */
 import type { ChangesCommand, ReadCommand, WriteCommand } from './commands.ts'
 
 export interface ProtocolTraits {
-  /** What it is, in a few words. */
+  /** A description of the protocol in a few words. */
   readonly summary: string
   /**
-   * Which members take writes. `head` is the first member of the configuration that the replicas show: the
-   * head, the primary or the leader. Clients send writes there in both cases.
+   * Which members accept writes. `head` is the first member of the configuration that the replicas report:
+   * the head, the primary or the leader. Clients send writes to that member even if the value is `any`.
    */
   readonly writers: 'head' | 'any'
   readonly readers: Readers
@@ -19,7 +19,7 @@ export interface ProtocolTraits {
    * the group once, and the group goes on without its dead members.
    */
   readonly members: 'managed' | 'fixed'
-  /** A server refuses every other operation before it reaches a replica. */
+  /** The supported operations. A server refuses any other operation before it reaches a replica. */
   readonly operations: readonly Operation[]
   /** The interval of a replica's `tick` events. */
   readonly tickMs: number
@@ -38,7 +38,7 @@ export type Operation =
   /** Slots move between groups. */
   | 'slot-moves'
 
-/** What a protocol can do if it applies all writes in one order. */
+/** The operations that any protocol supports if it applies all writes in one order. */
 const ORDERED_OPERATIONS: readonly Operation[] = [
   'get',
   'put',
@@ -65,14 +65,18 @@ export const ALL_OPERATIONS: readonly Operation[] = [
 ]
 
 /**
- * This is a little more than a heartbeat, so that each tick of an idle chain sends one. Each tick wakes the
- * process, which costs about 0.2 ms. Nothing that clients wait for depends on ticks: messages cause it.
+ * The tick interval is a little longer than the heartbeat interval, so that an idle chain sends a heartbeat
+ * at each tick. Each tick wakes the process, which costs about 0.2 ms. Requests do not wait for ticks,
+ * because messages drive them.
  */
 const CHAIN_TICK_MS = 105
-/** Raft counts its time in ticks, so they are finer. */
+/** Raft measures its timeouts in ticks, so it needs shorter ticks. */
 export const QUORUM_TICK_MS = 25
 
-/** `craq` is the store. The others exist to be compared with it, over the same listeners, logs and disks. */
+/**
+ * `craq` is the store's own protocol. The others exist for comparison, and use the same listeners, logs and
+ * disks.
+ */
 export const PROTOCOLS = {
   craq: {
     summary: 'chain replication with apportioned queries',

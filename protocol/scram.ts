@@ -1,10 +1,9 @@
 /**
- * SCRAM-SHA-256 (RFC 5802, RFC 7677). The client proves that it knows a password, and the server that it has
- * the record of that password. Neither sends it. The proof covers everything that both have said before, in
- * the way in which SCRAM binds a channel (RFC 5802 §6), so nobody can change that on the way.
+ * SCRAM-SHA-256 (RFC 5802, RFC 7677). The client proves that it knows a password, and the server proves that
+ * it has the record of that password. Neither is sent. The proof also covers the earlier messages of both
+ * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit.
  *
- * This file knows no sockets. Deriving a key from a password is slow, so the owner does it, between two
- * steps.
+ * This file uses no sockets. Deriving a key from a password is slow, so the caller does it between two steps.
  *
  * Departs: a password is its UTF-8, without the normalisation of RFC 4013. Attributes that are not in the
  * RFCs are refused, not ignored.
@@ -18,11 +17,14 @@ export interface ScramCrypto {
   sha256(data: Uint8Array): Uint8Array
   /** Returns unpredictable bytes. */
   random(count: number): Uint8Array
-  /** Compares in a time that does not tell where the two differ. */
+  /** Compares in constant time, so that timing does not reveal where the two differ. */
   areEqual(one: Uint8Array, other: Uint8Array): boolean
 }
 
-/** The record of a password (RFC 5802 §3). It serves to recognise the password, and not to use it. */
+/**
+ * What a server stores about a password (RFC 5802 §3). It is enough to verify the password, but not to log
+ * in.
+ */
 export interface ScramRecord {
   readonly salt: Uint8Array
   /** Iterations of PBKDF2. */
@@ -33,33 +35,36 @@ export interface ScramRecord {
 
 export interface UserDirectory {
   /**
-   * Returns null if there is no such user. The principal stays the same object for as long as the proof is
+   * Returns null if there is no such user. The principal stays the same object while the user's password is
    * valid.
    */
   find(name: string): (ScramRecord & { readonly principal: Principal }) | null
-  /** False: some users are not known yet, so nobody is refused for good. Default: true. */
+  /** Whether all users are known. If not, a refusal is only temporary. Default: true. */
   isComplete?(): boolean
-  /** Hears when the rights of a principal change. `gone`: its proof is no longer valid. */
+  /**
+   * Registers a listener for changes of a principal's rights. `gone` means that its password is no longer
+   * valid.
+   */
   onChange?(listener: (principal: Principal, change: 'grants' | 'gone') => void): () => void
 }
 
 /**
- * The least that the RFC allows (RFC 7677 §4). It is enough for a key of 256 random bits, which nobody
- * guesses.
+ * The fewest iterations that RFC 7677 §4 allows. They are enough for a secret of 256 random bits, which
+ * cannot be guessed.
  */
 export const ITERATIONS_MIN = 4096
-/** A false server could keep its clients busy with more iterations. */
+/** Most iterations that a client accepts, so that a fake server cannot keep the client busy. */
 export const ITERATIONS_MAX = 2_000_000
 /**
- * Iterations for all passwords that people choose, and for names that do not exist. A client refuses a server
- * that asks for fewer. Otherwise a false server could try passwords at a fraction of the cost.
+ * Iterations for all passwords that people choose, and for unknown user names. A client refuses a server that
+ * asks for fewer. Otherwise a fake server could guess the password from the proof much more cheaply.
  */
 export const ITERATIONS = 100_000
 
-/** The other side breaks the rules, or has not proved who it is. */
+/** The peer has violated SCRAM, or has failed to authenticate. */
 export class ScramError extends Error {
   override readonly name = 'ScramError'
-  /** A name of RFC 5802 §7. The other side is told `invalid-proof` and `other-error`. */
+  /** `invalid-proof` and `other-error` are error names of RFC 5802 §7, and are sent to the peer. */
   readonly code: 'malformed' | 'invalid-proof' | 'other-error'
 
   constructor(code: ScramError['code'], message: string) {
@@ -75,7 +80,7 @@ const BINDING_NAME = 'catenary-hellos'
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
-/** `null` binds nothing, as in the plain mechanism of the RFC. */
+/** Returns the header of the first message. `null` means no channel binding, as in plain SCRAM. */
 const headerOf = (binding: Uint8Array | null): string => (binding === null ? 'n,,' : `p=${BINDING_NAME},,`)
 
 /** Returns the `c` attribute: the header of the first message, and the bound data. */
@@ -89,13 +94,13 @@ function bindingText(binding: Uint8Array | null): string {
 
 interface Sides {
   readonly primitives: ScramCrypto
-  /** Data that both sides have seen before; null: none. */
+  /** The data for channel binding, which both sides have seen before, or null. */
   readonly binding: Uint8Array | null
   /** Only tests set it. Default: random. */
   readonly nonce?: string
 }
 
-/** Makes the record of a password whose key has been derived. */
+/** Creates the record of a password from its derived key. */
 export function recordOf(
   primitives: ScramCrypto,
   { salted, salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'> & { readonly salted: Uint8Array },
@@ -105,8 +110,8 @@ export function recordOf(
 }
 
 /**
- * The dialler's side. It sends `first`. `onChallenge` tells how to derive the key, `proof` uses it, and
- * `onVerdict` returns when both sides have proved who they are.
+ * The client side of SCRAM. The client sends `first`. `onChallenge` returns the parameters for deriving the
+ * key, and `proof` uses that key. `onVerdict` returns if both sides are authenticated.
  *
  * @example
  * const client = new ScramClient({ primitives, user: 'ann', binding })
@@ -133,7 +138,10 @@ export class ScramClient {
     this.first = `${headerOf(binding)}n=${toSaslName(user)},r=${this.#nonce}`
   }
 
-  /** @throws {ScramError} the text is no challenge to our first message, or an unreasonable one. */
+  /**
+   * @throws {ScramError} the text is not a challenge to our first message, or its iteration count is out of
+   * range.
+   */
   onChallenge(text: string): Pick<ScramRecord, 'salt' | 'iterations'> {
     throwRefusal(text)
     const [, nonce = '', saltText = '', count] =
@@ -165,8 +173,8 @@ export class ScramClient {
   }
 
   /**
-   * Returns if the server has proved who it is, too. @throws {ScramError} it refuses, or is not the right
-   * one.
+   * Verifies the server's last message. @throws {ScramError} the server refuses us, or has failed to
+   * authenticate.
    */
   onVerdict(text: string): void {
     throwRefusal(text)
@@ -184,8 +192,8 @@ export type Verdict =
   | { readonly type: 'refused'; readonly reason: string }
 
 /**
- * The listener's side. It answers `onFirst` with a challenge, and decides in `onFinal`. An unknown user gets
- * a challenge like everybody else, and no proof is right for it.
+ * The server side of SCRAM. `onFirst` returns a challenge, and `onFinal` checks the proof. An unknown user
+ * gets a challenge like any other user, but every proof fails.
  */
 export class ScramServer {
   readonly #options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
@@ -204,12 +212,12 @@ export class ScramServer {
     this.#options = options
   }
 
-  /** The name that the client has given; empty before. */
+  /** The user name that the client has sent, or '' before its first message. */
   get user(): string {
     return this.#user
   }
 
-  /** @returns the challenge. @throws {ScramError} the text is no first message. */
+  /** @returns the challenge. @throws {ScramError} the text is not a valid first message. */
   onFirst(text: string): string {
     const { primitives, binding, users, nonce } = this.#options
     const header = headerOf(binding)
@@ -221,7 +229,7 @@ export class ScramServer {
     if (user === null || theirs === '') throw malformed('it does not begin a proof')
     this.#user = user
     const found = users.find(user)
-    // Make it for everybody, so that the time it takes tells nothing about a name.
+    // Compute the fake record for every user, so that timing does not reveal whether a name exists.
     const madeUp = this.#unknownUsersRecord(user)
     this.#principal = found?.principal ?? null
     this.#found = found ?? madeUp
@@ -232,7 +240,7 @@ export class ScramServer {
     return this.#challenge
   }
 
-  /** @throws {ScramError} the text is no proof. */
+  /** Checks the client's proof. @throws {ScramError} the text is not a valid final message. */
   onFinal(text: string): Verdict {
     const { primitives, binding } = this.#options
     const found = this.#found
@@ -252,8 +260,8 @@ export class ScramServer {
   }
 
   /**
-   * Makes a record for an unknown name. It is the same each time, so that the name looks like a known one. No
-   * key fits it.
+   * Creates a fake record for an unknown name. It is the same each time, so that the name looks like a known
+   * one. No password matches it.
    */
   #unknownUsersRecord(user: string): ScramRecord {
     const { primitives, unknownUsersKey } = this.#options

@@ -1,13 +1,13 @@
-/** An entry costs a copy now and then, so there are at least this many insertions between two copies. */
+/** The fewest insertions between two copies of the map, so that copying costs little per entry. */
 const INSERTIONS_MIN = 4096
 
 /**
- * A map for entries that come and go quickly, such as requests on their way. It keeps the order of insertion.
+ * A map for short-lived entries, such as requests in flight. It keeps the order of insertion.
  *
- * A `Map` that has no room left moves to a new table, and its old table refers to the new one. If a full
- * garbage collection finds one of these tables, all later ones stay until the next full collection, and with
- * them most of what was deleted (`findings/node-map-keeps-deleted.sh`). So this map moves to a new `Map` now
- * and then, to which nothing old refers.
+ * It avoids a memory problem of `Map`. A full `Map` moves to a new table, and the old table refers to the new
+ * one. If one table survives a full garbage collection, all later tables stay in memory until the next full
+ * collection, with most of the deleted entries (`findings/node-map-keeps-deleted.sh`). So this class
+ * regularly copies its entries to a new `Map`, to which no old table refers.
  */
 export class ShortLivedMap<Key, Value> {
   #map = new Map<Key, Value>()

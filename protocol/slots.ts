@@ -1,8 +1,8 @@
 import type { Key } from './ids.ts'
 
 /**
- * Number of slots. They are the same as in Redis Cluster: CRC16 of the key, or of the text in its first
- * `{tag}`.
+ * Number of slots. As in Redis Cluster, a key's slot comes from the CRC16 of the key, or of the text in its
+ * first `{tag}`.
  */
 export const SLOT_COUNT = 16_384
 
@@ -85,13 +85,13 @@ export const rangesHaveAll = (ranges: readonly SlotRange[], wanted: readonly Slo
 export const slotsIn = (ranges: readonly SlotRange[]): number =>
   ranges.reduce((count, [first, last]) => count + last - first + 1, 0)
 
-/** Writes ranges as people do: `0-99 200`. */
+/** Formats ranges for people: `0-99 200`. */
 export const rangesText = (ranges: readonly SlotRange[]): string =>
   ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(' ')
 
 export const rangesHave = (ranges: readonly SlotRange[], slot: number) =>
   ranges.some(([first, last]) => slot >= first && slot <= last)
 
-/** Adds up the numbers of some slots. @param numbers - one for each slot. */
+/** Sums a per-slot number over the slots in `ranges`. @param numbers - one for each slot. */
 export const sumOver = (ranges: readonly SlotRange[], numbers: readonly number[]): number =>
   ranges.flatMap(([first, last]) => numbers.slice(first, last + 1)).reduce((sum, one) => sum + one, 0)

@@ -1,8 +1,8 @@
 /**
- * What a data server says about itself, at `/status` and in a `status-reply`. This is the only description of
- * it: commands, readiness, metrics and the live view all read this type.
+ * The status that a data server reports at `/status` and in a `status-reply`. This is its only definition:
+ * commands, readiness checks, metrics and the live view all read this type.
  *
- * A field that a later version adds must be optional, so that its tools can still read older servers.
+ * A field that a later release adds must be optional, so that newer tools can still read older servers.
  */
 import * as v from 'valibot'
 import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts'
@@ -23,13 +23,16 @@ export const LATENCY_BOUNDS_MS = [
 export type Latencies = Parsed<typeof latenciesSchema>
 const latenciesSchema = v.object({ count: number, sumMs: number, atMost: v.array(number) })
 
-/** What the host of a replica reports. A protocol leaves out the groups that mean nothing to it. */
+/** The status of one replica. A protocol omits the groups of fields that do not apply to it. */
 export type ReplicaStatus = Parsed<typeof replicaStatusSchema>
 const replicaStatusSchema = v.object({
   chain: chainId,
-  /** The protocol's own word, such as `head` or `follower`. `none`: this server is not a member. */
+  /**
+   * The protocol's name for the role, such as `head` or `follower`. It is `none` if this server is not a
+   * member.
+   */
   role: text,
-  /** The newest configuration that this replica knows; 0: it knows none. */
+  /** The epoch of the newest configuration that this replica knows, or 0 if it knows none. */
   epoch: number,
   members: v.array(memberSchema),
   serving: flag,
@@ -47,7 +50,7 @@ const replicaStatusSchema = v.object({
     barrierReads: optional(number),
   }),
 
-  // Protocols with one ordered log.
+  // Fields of protocols with one ordered log.
   last: optional(number),
   durable: optional(number),
   commit: optional(number),
@@ -55,11 +58,11 @@ const replicaStatusSchema = v.object({
   dirty: optional(number),
   receivingSnapshot: optional(flag),
 
-  // Protocols with leases.
+  // Fields of protocols with leases.
   isLeaseValid: optional(flag),
   leaseMs: optional(number),
 
-  // Chains and primary/backup.
+  // Fields of chains and of primary/backup.
   joining: optional(v.nullable(joinerSchema)),
   leaving: optional(flag),
   upstreamDurable: optional(number),
@@ -68,13 +71,13 @@ const replicaStatusSchema = v.object({
   predecessor: optional(v.nullable(v.object({ server: serverId, linked: flag }))),
   /** The neighbour whose link has stalled. */
   suspects: optional(v.nullable(serverId)),
-  /** The entry that it cannot read, and a text that names the sender and the reason. */
+  /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
-  /** Whether it also holds keys of slots that belong to other chains, because of a move. */
+  /** Whether the replica also stores keys of other chains' slots, because of a slot move. */
   holdsForeign: optional(flag),
   /** Number of keys that clients may answer from their caches. */
   delegations: optional(number),
-  /** Time for which writes have waited for those clients. */
+  /** The total time that writes have waited for delegations to be returned. */
   delegationWaitMs: optional(number),
 })
 
@@ -91,7 +94,7 @@ const hostedReplicaSchema = v.object({
   adoptedConfigurations: number,
 })
 
-/** A server with less than `reserveBytes` free takes no further chain. */
+/** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
 export const diskSchema = v.object({ freeBytes: number, reserveBytes: number })
 
 /** The manager's explanation of what a chain waits for. */
@@ -103,7 +106,7 @@ export const dataServerStatusSchema = v.object({
   incarnation,
   /** The version of the program. A simulated server has none. */
   version: optional(text),
-  /** Where native clients reach it. */
+  /** The address for native clients. */
   address: v.nullable(v.object({ host: text, port })),
   httpPort: port,
   uptimeMs: number,
@@ -114,21 +117,23 @@ export const dataServerStatusSchema = v.object({
   /** The cluster that the coordinators serve, if it is not the one of this server's data. */
   otherCluster: v.nullable(text),
   cluster: v.nullable(clusterOptionsSchema),
-  /** The newest configuration of every chain, also of those that it has no replica of. */
+  /** The newest configuration of every chain, including chains without a replica on this server. */
   configurations: v.array(chainConfigSchema),
   managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainNoteSchema) })),
 
-  // Its session with the coordinators.
+  // The server's session with the coordinators.
   /** Whether this incarnation is registered. */
   admitted: flag,
   /** Time for which it may still answer strong reads by itself; 0: it has no lease. */
   leaseMs: number,
-  /** Time that was left at the last renewal of the lease; below 0 if it had expired. */
+  /**
+   * The time that was left on the lease when it was last renewed. It is negative if the lease had expired.
+   */
   leaseMarginMs: number,
   leaseExpiries: number,
 
-  // Its disk.
-  /** `ok`, or the error after which it has left every chain. */
+  // The server's disk.
+  /** `ok`, or the storage error that made the server leave all its chains. */
   storage: text,
   durability: v.picklist(DURABILITIES),
   /** Number of records of the log that a power cut would lose. */
@@ -136,7 +141,7 @@ export const dataServerStatusSchema = v.object({
   disk: v.nullable(diskSchema),
   isFull: flag,
 
-  // Its work.
+  // The server's load.
   pendingRequests: number,
   /** Time from a request to its answer, without failures. `consistency` is empty for writes. */
   requests: v.array(
@@ -144,7 +149,7 @@ export const dataServerStatusSchema = v.object({
   ),
   /** Refused requests by error code, with redirects. */
   failures: v.array(v.object({ listener: text, code: text, count: number })),
-  /** What it has sent to other servers, and how often it has synced its log, since it started. */
+  /** Totals since the start: the traffic sent to other servers, and the syncs of the log. */
   traffic: optional(v.object({ messages: number, payloads: number, bytes: number, syncs: number })),
   replicas: v.array(hostedReplicaSchema),
 })

@@ -4,14 +4,16 @@ export const DRIFT_BOUND = 0.1
 /** Cancels a timer. It may be called more than once. */
 export interface Timer {
   cancel(): void
-  /** Lets the process exit although this timer is set. Absent: timers keep no process alive here. */
+  /**
+   * Lets the process exit although this timer is set. Absent on platforms where timers do not keep a process
+   * alive.
+   */
   unref?(): void
 }
 
 /**
- * The time of a part of a process: real time in production, virtual time in the simulator. Code that uses it
- * takes no other clock, so it runs in both. Callbacks come from the event loop, never from inside these
- * methods.
+ * A clock with timers: real time in production, virtual time in the simulator. Code that uses no other clock
+ * runs in both. Callbacks come from the event loop, never from inside these methods.
  */
 export interface Timers {
   /** Milliseconds of this process's monotonic clock. */

@@ -15,8 +15,8 @@ export interface TransportLimits {
   /** Largest payload. `send` refuses a longer one, and a receiver treats it as a protocol error. */
   readonly frameBytesMax: number
   /**
-   * Bytes that may wait for one peer. Above it the link breaks, so that a peer that never reads costs no
-   * more.
+   * Most bytes that may be queued for one peer. Above it the link breaks, which limits the memory for a peer
+   * that never reads.
    */
   readonly queueBytesMax: number
 }
@@ -30,47 +30,50 @@ export const TRANSPORT_LIMITS: TransportLimits = {
 }
 
 /**
- * Carries payloads between named nodes. While a link is up, it is FIFO for each ordered pair. A break may
- * lose everything. Nothing is ever reordered or duplicated.
+ * Carries payloads between named nodes. While a link is up, payloads from one node to another arrive in
+ * order. When it breaks, all payloads in flight may be lost. Nothing is ever reordered or duplicated.
  */
 export interface Transport {
   readonly self: string
   /**
-   * Queues one frame payload, which the caller must not write to again. Everything queued for one peer in one
-   * iteration of the event loop leaves in one socket write, at the end of the iteration or at `flush`.
+   * Queues one payload, which the caller must not modify afterwards. Everything queued for one peer in one
+   * iteration of the event loop is sent in one socket write, at the end of the iteration or at `flush`.
    *
    * @returns false, and drops the payload, if the peer is unknown, the payload is too long or the link's
    * queue is full. A full queue also breaks the link, so that a peer never sees a gap without an `onDown`.
-   * True promises nothing: only a reply tells that a payload has arrived.
+   * True does not guarantee delivery: only a reply shows that a payload has arrived.
    */
   send(to: string, payload: Uint8Array): boolean
-  /** Returns how many bytes wait for this peer. A sender can hold back, so that the link does not break. */
+  /**
+   * Returns how many bytes are queued for this peer. A sender uses it for backpressure, so that the link does
+   * not break.
+   */
   waitingBytes(to: string): number
   /**
-   * Returns the version of the protocol that was agreed with a peer. Until the peer has been heard, it is the
-   * oldest version of this build.
+   * Returns the protocol version agreed with a peer. Until the peer's versions are known, it is the oldest
+   * version of this build.
    */
   versionOf(peer: string): number
-  /** Stops or resumes reading from a peer that has dialled us. Absent: this network cannot do that. */
+  /** Pauses or resumes reading from a peer that has dialled us. Absent if the transport cannot pause. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Breaks the link from a peer, as a `FrameError` from `onPayload` would: for a payload that is handled
-   * later. Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
+   * Breaks the link from a peer whose payload turned out to be malformed after `onPayload` had returned.
+   * Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
    */
   refuse?(peer: string, reason: string): void
-  /** Writes what this iteration has queued now, for a runtime that drains its outbox once per iteration. */
+  /** Sends the queued payloads now, without waiting for the end of the iteration. */
   flush(): void
   /**
-   * Sets where a peer can be dialled; null forgets it and closes the link. nats and memory need no addresses.
-   * Over tcp, a peer named `@...` stands for whoever listens there. So a client reaches a server whose id it
-   * does not know yet.
+   * Sets the address of a peer; null removes the address and closes the link. The nats and memory transports
+   * need no addresses. Over tcp, a peer named `@...` means any node at that address, so a client can reach a
+   * server whose id it does not know yet.
    */
   setAddress(peer: string, address: Address | null): void
   /** Writes what is queued if the peers still read, and closes every link and handle. No event follows. */
   close(): PromiseLike<void>
 }
 
-/** Why two nodes refuse each other: one has not proved who it is, or they have no version in common. */
+/** Why two nodes refuse each other: authentication has failed, or they have no protocol version in common. */
 export type Refusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
@@ -79,29 +82,30 @@ export type Refusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
  */
 export interface TransportEvents {
   /**
-   * `payload` may be a view of a larger buffer: copy any part that you keep for long. Nobody writes to it.
+   * Delivers a payload. It may be a view of a larger buffer: copy any part that you keep for long, and never
+   * modify it.
    *
-   * A handler throws `FrameError` if the payload is malformed. The link is then broken (`onProtocolError`,
-   * `onDown`), and nothing else suffers. Any other error is a bug and ends the process.
+   * A handler throws `FrameError` if the payload is malformed. Only this link is then broken
+   * (`onProtocolError`, `onDown`). Any other error is a bug and ends the process.
    *
-   * `principal` has proved to be the sender. It is `ANYBODY` if no proof is asked for.
+   * `principal` is the authenticated sender, or `ANYBODY` if authentication is off.
    */
   onPayload(from: string, payload: Uint8Array, principal: Principal): void
   /**
-   * A link to or from this peer broke, and everything in flight may be lost. It is repeated while messages
-   * for the peer cannot leave.
+   * A link to or from this peer broke, and everything in flight may be lost. The event repeats while messages
+   * for the peer cannot be sent.
    */
   onDown(peer: string, reason: string): void
   /** A link to or from this peer is up. */
   onUp?(peer: string): void
   /**
-   * A link to this peer cannot be made. `onDown` follows. Another try helps only after somebody has changed
-   * something.
+   * A link to this peer was refused, and `onDown` follows. A retry succeeds only after a change of
+   * configuration or version.
    */
   onRefused?(peer: string, reason: string, code: Refusal): void
   /**
-   * Somebody has sent bytes that are not ours, or not for us. The connection was closed. One line in the log
-   * is enough.
+   * A peer has sent malformed bytes, or bytes meant for another node. The connection was closed, so the
+   * handler only needs to log it.
    */
   onProtocolError?(remote: string, reason: string): void
 }

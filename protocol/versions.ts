@@ -6,7 +6,7 @@
 
 /** The versions of the protocol that a build speaks. */
 export interface Versions {
-  /** The build sends everything of this version without asking, so every peer must have it. */
+  /** The build may use everything in this version without negotiation, so every peer must support it. */
   readonly oldest: number
   /** The build reads everything up to this version. */
   readonly newest: number

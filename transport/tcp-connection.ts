@@ -184,7 +184,8 @@ export class TcpConnection {
    */
   send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== '') return false
-    const waiting = this.waitingBytes // An empty queue accepts a payload of any size. Otherwise a large payload could never be sent.
+    const waiting = this.waitingBytes
+    // An empty queue accepts a payload of any size. Otherwise a large payload could never be sent.
     if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
       this.#failLater(`reads too slowly: more than ${this.#limits.queueBytesMax} bytes wait for it`)
       return false

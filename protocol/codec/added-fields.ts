@@ -1,11 +1,11 @@
 /**
- * Lets a message grow. Its own fields are fixed, and follow one another without tags. A field that a later
- * release adds comes after them, with a tag and a length, so that an older reader can skip it:
+ * Lets later releases add fields to a message. The original fields are fixed, and follow one another without
+ * tags. An added field comes after them, with a tag and a length, so that an older reader can skip it:
  *
  *     message | 0xff, tag, length, value | 0xff, tag, length, value | next message
  *
- * No message begins with the byte 0xff. So a message without added fields costs no byte more, and its reader
- * one comparison.
+ * No message begins with the byte 0xff. So a message without added fields needs no extra byte, and costs its
+ * reader only one comparison.
  */
 import { FieldWriter } from './field-writer.ts'
 import { CodecError, type FieldReader } from './fields.ts'
@@ -15,8 +15,8 @@ export interface AddedField<Value> {
   /** From 0 to 127, and greater than the tags that this message has had before. */
   readonly tag: number
   /**
-   * False: the message means the same to a reader that skips the field. True: a reader that does not know the
-   * field refuses the message, so send it only to peers that have its version of the protocol.
+   * If false, a reader may skip the field without changing the meaning of the message. If true, a reader that
+   * does not know the field refuses the message, so send it only to peers whose protocol version has it.
    */
   readonly isRequired: boolean
   write(to: FieldWriter, value: Value): void
@@ -28,7 +28,7 @@ const MARK = 0xff
 const REQUIRED = 0x80
 const TAG_MAX = 0x7f
 
-/** A value is encoded while its payload is open, so it needs a writer of its own. */
+/** A value is encoded while the main writer is in the middle of a payload, so it needs a separate writer. */
 const valueWriter = new FieldWriter()
 
 /** Writes a field after the fixed fields of its message. Write several in the order of their tags. */
@@ -65,7 +65,7 @@ export function endMessage(reader: FieldReader): void {
 function skipUpTo(reader: FieldReader, tagMax: number): void {
   let previous = -1
   for (let tag = nextTag(reader); tag !== null && tag <= tagMax; tag = nextTag(reader)) {
-    // The order also bounds how many fields one message can make us skip.
+    // Tags must increase. This also limits how many fields one message can make us skip.
     if (tag <= previous) throw new CodecError(`added field ${tag} comes after field ${previous}`)
     reader.skip(1)
     if ((reader.byte() & REQUIRED) !== 0)

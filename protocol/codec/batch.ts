@@ -4,7 +4,10 @@ import { readClientMessages, readServerMessages } from './client-codec.ts'
 import { CodecError, FieldReader, unknownKind } from './fields.ts'
 import { FAMILY } from './payloads.ts'
 
-/** The messages in one payload. A data server hears clients and other servers on one port. */
+/**
+ * The messages in one payload. A data server receives messages of clients and of other servers on the same
+ * port.
+ */
 export type Batch =
   | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientMessage[] })
   | { readonly type: 'server'; readonly messages: readonly ServerMessage[] }
@@ -12,7 +15,8 @@ export type Batch =
 
 interface MeantFor {
   /**
-   * The cluster that the sender wants. Absent: it does not know one yet, like a client before its first map.
+   * The id of the cluster that the messages are for. Absent if the sender does not know it yet, like a client
+   * before its first map.
    */
   readonly cluster?: string | undefined
 }

@@ -1,7 +1,7 @@
 /**
- * Encodes messages between data servers. One payload is for all chains that two servers share. It has its
- * family, and then for each message the chain, the kind and the fields. A chain's messages begin with the
- * epoch.
+ * Encodes messages between data servers. One payload carries the messages of all chains that two servers
+ * share. It begins with the family byte. Each message then has its chain, its kind and its fields, of which
+ * the epoch is the first.
  */
 
 import { configFromJson, configToJson } from '../chain-config.ts'
@@ -45,7 +45,7 @@ import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
 import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
-/** A message and the chain whose replica it is for. */
+/** A message and the chain that it belongs to. */
 export interface ChainItem {
   readonly chain: ChainId
   readonly message: PeerMessage
@@ -75,8 +75,8 @@ const KIND = {
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
- * Encodes the messages of an iteration for one server, for any chains, into as many payloads as the receiver
- * needs.
+ * Encodes one iteration's messages to one server. They are split into payloads that fit the receiver's
+ * limits.
  */
 export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
@@ -225,7 +225,7 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
   writeCounts(to, message.attempt, message.commit, message.received)
-  // Below 0: no append has come yet, so there is no time to echo.
+  // `echo` is negative until the first append has arrived, because there is no time to echo yet.
   to.flag(message.echo >= 0)
   if (message.echo >= 0) to.millis(message.echo)
 }

@@ -52,8 +52,9 @@ import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.
 import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
 /**
- * `strong-get`: one key, strong, without a session token. `delegated-get`: the same, and it asks for a
- * delegation. `plain-put`: without condition and expiry.
+ * The kinds of client messages. Three are short forms: `strong-get` is a strong read of one key without a
+ * session token, `delegated-get` also requests a delegation, and `plain-put` is a put without condition and
+ * expiry.
  */
 const CLIENT = {
   'strong-get': 0,
@@ -70,8 +71,9 @@ const CLIENT = {
 } as const
 
 /**
- * `value`: one committed value, or none. `delegated-value`: the same with a delegation. `written`: without a
- * number. `changes-moved`: slots have moved at the end of the page.
+ * The kinds of server messages. `value` has at most one committed value, and `delegated-value` adds a
+ * delegation. `written` is a write result without a number. `changes-moved` is a changefeed page that ends at
+ * a slot move.
  */
 const SERVER = {
   value: 0,
@@ -90,12 +92,12 @@ const SERVER = {
 
 const STRONG = { type: 'strong' } as const
 const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
-/** This stands in place of a session. Sessions start from 1, because they are the seq of an entry. */
+/** Encodes "no session". No session has the id 0, because an id is the seq of an entry. */
 const NO_SESSION = 0
 
 /**
- * Encodes the messages of an iteration for one server into as many payloads as it needs. `encodePayloads` explains
- * `cluster`.
+ * Encodes one iteration's messages to one server, split into payloads that fit the receiver's limits.
+ * `encodePayloads` explains `cluster`.
  */
 export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
@@ -115,7 +117,7 @@ export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
   return readClientMessages(reader)
 }
 
-/** Encodes the replies of an iteration for one client into as many payloads as it needs. */
+/** Encodes one iteration's replies to one client, split into payloads that fit the receiver's limits. */
 export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
   encodePayloads(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
 
@@ -256,7 +258,7 @@ function readIdentity(reader: FieldReader): RequestIdentity | null {
   const requestNumber = readNumber(reader)
   const answeredBelow = readNumber(reader)
   const after = reader.list(readNumber)
-  // A write follows at most one other in each slot.
+  // `after` names at most one earlier write for each slot.
   if (after.length > SLOT_COUNT) throw new CodecError(`a write that follows ${after.length} others`)
   if (after.length === 0) return { session: asSessionId(session), requestNumber, answeredBelow }
   return { session: asSessionId(session), requestNumber, answeredBelow, after }

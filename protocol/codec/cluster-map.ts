@@ -14,10 +14,7 @@ const clusterMapSchema: Schema<ClusterMap> = lenientObject({
 
 const texts = new WeakMap<ClusterMap, string>()
 
-/**
- * Encodes a map as JSON, as configurations are in their znodes. Each map is encoded once, however many ask
- * for it.
- */
+/** Encodes a cluster map as JSON. The text is cached, so each map is encoded only once. */
 export function clusterMapToJson(map: ClusterMap): string {
   const known = texts.get(map)
   if (known !== undefined) return known
@@ -26,6 +23,6 @@ export function clusterMapToJson(map: ClusterMap): string {
   return text
 }
 
-/** @throws {CodecError} the text is no map. */
+/** @throws {CodecError} the text is not a cluster map. */
 export const clusterMapFromJson = (json: string): ClusterMap =>
   parseJsonOrThrow(clusterMapSchema, json, (problem) => new CodecError(`not a cluster map: ${problem}`))

@@ -53,7 +53,7 @@ export function readVersioned(reader: FieldReader): Versioned | null {
   return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
-/** Writes a version that always exists. */
+/** Writes a versioned value that cannot be null. */
 export function writePresent(to: FieldWriter, { value, version, expiresAtWallMs }: Versioned): void {
   to.bytes(value)
   to.count(version)

@@ -19,13 +19,13 @@ import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.
 /** Written when an entry has no origin. Sessions start from 1, because they are the seq of an entry. */
 export const NO_ORIGIN = 0
 /**
- * Bits that tell what an entry does to the table of sessions; 0: nothing. `moves`: the entry has a shift or
- * copies, which follow.
+ * Flags that say how an entry changes the session table; 0 means no change. The flag `MOVES` says that the
+ * fields `shift` and `copied` follow.
  */
 const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
 
-/** Position of the entry that is being read, or was read last. An error names it. */
+/** The position of the entry that is being read or was read last, for error messages. */
 let begunEpoch = NO_EPOCH
 let begunSeq = NO_SEQ
 
@@ -34,10 +34,7 @@ export function beginNothing(): void {
   begunSeq = NO_SEQ
 }
 
-/**
- * Adds the chain and the entry to an error of a message that could not be read. Any other error comes back as
- * it is.
- */
+/** Adds the chain and the seq of the entry to a decoding error. Returns any other error unchanged. */
 export const unreadableIn = (chain: ChainId, error: unknown): unknown =>
   error instanceof CodecError && !(error instanceof UnreadableError)
     ? new UnreadableError(chain, begunSeq, error)
@@ -51,11 +48,13 @@ interface EncodedEntries {
 }
 
 /**
- * The entries that were read or encoded last. A replica passes on and logs the very entries that it has just
- * received, so as a rule only the head encodes them, and only once.
+ * Caches the bytes of the entries that were last decoded or encoded. A replica forwards and logs the same
+ * entries that it has just received, so usually only the head encodes them, and only once.
  */
 let last: EncodedEntries = { entries: [], bytes: new Uint8Array(0), items: 0 }
-/** Entries are encoded while the payload of their append is open, so they need a writer of their own. */
+/**
+ * Entries are encoded while the main writer is in the middle of an append, so they need a separate writer.
+ */
 const writer = new FieldWriter()
 
 function encoded(entries: readonly Entry[]): EncodedEntries {
@@ -67,7 +66,7 @@ function encoded(entries: readonly Entry[]): EncodedEntries {
   return last
 }
 
-/** Encodes entries one after the other, as a log stores them. Nobody may write to the result. */
+/** Encodes entries one after the other, as a log stores them. The caller must not modify the result. */
 export const encodeEntries = (entries: readonly Entry[]): Uint8Array => encoded(entries).bytes
 
 /** Writes entries as a list. */
@@ -79,7 +78,7 @@ export function writeEntries(to: FieldWriter, entries: readonly Entry[]): void {
   to.copy(bytes)
 }
 
-/** Reads a list of entries. Nobody may write to the payload afterwards. */
+/** Reads a list of entries. The caller must not modify the payload afterwards. */
 export function readEntries(reader: FieldReader): readonly Entry[] {
   const length = reader.listLength()
   const { at, items } = reader
@@ -90,8 +89,8 @@ export function readEntries(reader: FieldReader): readonly Entry[] {
 }
 
 /**
- * Encodes entries like `encodeEntries`, and tells where each of them ends. The bytes share memory with
- * nothing else.
+ * Encodes entries like `encodeEntries` into a buffer of their own, and also returns the end offset of each
+ * entry.
  */
 export function packEntries(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
   const to = beginPayload()
@@ -112,8 +111,8 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
 }
 
 /**
- * Decodes a record of a log: the entries before the first unreadable one, and the position of that one.
- * Nothing after it can be read, because nobody knows where it ends.
+ * Decodes a log record up to the first unreadable entry, and returns that entry's position too. Later entries
+ * cannot be read, because the length of the unreadable one is unknown.
  */
 export function decodeReadable(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
@@ -150,7 +149,7 @@ function readEntry(reader: FieldReader): Entry {
   const origin = readOrigin(reader)
   const changes = readSessionChange(reader)
   const writes = reader.list(readWrite)
-  // Nearly every entry: copying fields by `...` allocates more.
+  // Fast path for nearly every entry: an object spread would allocate more.
   if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
   return { epoch, seq, origin, writes, ...changes }
 }

@@ -1,11 +1,14 @@
 /**
- * Writes what a `FieldReader` reads. One writer serves the whole process, so a payload must be begun, filled
- * and ended without a pause.
+ * Writes what a `FieldReader` reads. The whole process shares one writer, so each payload must be written
+ * from `begin` to `end` synchronously.
  */
 import type { Key, Millis } from '../ids.ts'
 import { isCount, isMillis } from '../limits.ts'
 
-/** Payloads are written one after the other into memory of this size. It lives as long as any of them. */
+/**
+ * Payloads are written one after the other into chunks of this size. A chunk stays in memory while any of its
+ * payloads is in use.
+ */
 const CHUNK_BYTES = 64 * 1024
 /** A whole number takes at most this many bytes. */
 const COUNT_BYTES_MAX = 8
@@ -20,13 +23,13 @@ export class FieldWriter {
   /** Number of items of all lists in this payload so far. A `FieldReader` bounds it. */
   items = 0
 
-  /** Begins a payload. An unfinished one is forgotten. */
+  /** Begins a payload, and discards an unfinished one. */
   begin(): void {
     this.#at = this.#start
     this.items = 0
   }
 
-  /** Forgets everything after this length of the payload. */
+  /** Truncates the payload to this length. */
   rewind(length: number): void {
     this.#at = this.#start + length
   }
@@ -167,7 +170,7 @@ export class FieldWriter {
     if (this.#at + bytes > this.#bytes.length) this.#move(bytes)
   }
 
-  /** Moves this payload to memory of its own, with room for as much again as it had before these bytes. */
+  /** Moves the current payload to a new buffer that has room for `bytes` more, and for further growth. */
   #move(bytes: number): void {
     const used = this.#at - this.#start
     const needed = used + bytes

@@ -1,19 +1,22 @@
 /**
- * The base of every payload. Fields follow one another without a type, because both ends know what comes
- * next. So there is little to write, to carry and to read. A list is its length and then its items.
+ * Reads the fields of which every payload consists. Fields have no type tags, because both ends know the
+ * layout. This keeps payloads small and fast to read. A list is its length and then its items.
  *
- * Nothing that arrives is trusted: anything but exactly what the reader expects is a `CodecError`.
+ * Input is not trusted: anything but exactly what the reader expects is a `CodecError`.
  */
 import type { ChainId, Key, Millis, Seq } from '../ids.ts'
 import { asKey, asMillis } from '../ids.ts'
 import { isMillis, NUMBER_MAX, PAYLOAD_ITEMS_MAX } from '../limits.ts'
 
-/** These bytes are not a payload of ours. The connection that brought them is closed. */
+/** A payload is malformed. The connection on which it arrived is closed. */
 export class CodecError extends Error {
   override readonly name = 'CodecError'
 }
 
-/** A message of this chain could not be read: this entry or, if `seq` is 0, another message. */
+/**
+ * A message of `chain` could not be decoded. `seq` names the unreadable entry, or is 0 if the error was not
+ * in an entry.
+ */
 export class UnreadableError extends CodecError {
   readonly chain: ChainId
   readonly seq: Seq
@@ -25,10 +28,10 @@ export class UnreadableError extends CodecError {
   }
 }
 
-/** A payload with too many messages is refused: a message is small, but its effects are not. */
+/** A payload with too many messages is refused, because even a small message can cause much work. */
 export const tooManyMessages = (max: number) => new CodecError(`a payload of more than ${max} messages`)
 
-/** Ends a switch over a kind that arrived. */
+/** Throws for an unknown kind byte. It is the default case of a decoder's `switch`. */
 export function unknownKind(what: string, kind: number): never {
   throw new CodecError(`unknown ${what} kind ${kind}`)
 }
@@ -40,7 +43,7 @@ const CHARACTERS_MAX = 4096
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
-/** The last name of each length. Nearly all payloads name the same cluster and the same chain. */
+/** Caches the last name read of each length. Nearly all payloads name the same cluster and the same chain. */
 const lastNames: string[] = new Array(SHORT_BYTES).fill('')
 
 /** Reads the fields of a payload in order, and checks each. */
@@ -54,8 +57,8 @@ export class FieldReader {
   #keyBytesMax = Number.POSITIVE_INFINITY
 
   constructor(payload: Uint8Array) {
-    // Use one class of arrays: with several, the engine makes each access slower. Values are also cut from
-    // it.
+    // Convert a Buffer to a plain Uint8Array: with several array classes, the JavaScript engine makes each
+    // access slower. Values sliced from it then have the same class.
     this.#bytes =
       payload.constructor === Uint8Array
         ? payload
@@ -194,8 +197,8 @@ export class FieldReader {
   }
 
   /**
-   * Copies bytes, because they live longer than the socket's buffer and must not keep a whole batch in
-   * memory. A large value that fills nearly all of that memory stays where it is.
+   * Copies a value out of the payload, so that a stored value does not keep the socket's whole buffer in
+   * memory. A large value that fills nearly all of that buffer is not copied.
    */
   #keep(length: number): Uint8Array {
     const at = this.#take(length)
@@ -204,7 +207,10 @@ export class FieldReader {
     return isAlone ? this.#bytes.subarray(at, at + length) : this.#bytes.slice(at, at + length)
   }
 
-  /** Reads the length of a list. Each item has at least one byte, so a false length allocates nothing. */
+  /**
+   * Reads the length of a list. It is checked against the remaining bytes, so that a wrong length allocates
+   * nothing.
+   */
   listLength(): number {
     const length = this.count()
     if (length > this.#bytes.length - this.#at) return this.#refuse('a list that long')
@@ -245,10 +251,13 @@ function isAscii(text: string): boolean {
   return true
 }
 
-/** An array for the characters of a short key of each length. */
+/** One reusable array of character codes for each length of a short key. */
 const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from({ length }, () => 0))
 
-/** Makes a key in one call. A string made of pieces would be copied when a Map first looks at it. */
+/**
+ * Builds a key's string in one call. A concatenated string would be copied when it is first used as the key
+ * of a Map.
+ */
 function latin1(bytes: Uint8Array, from: number, end: number): string {
   const codes = codesByLength[end - from]
   if (codes === undefined) return longLatin1(bytes, from, end)
@@ -263,14 +272,14 @@ function longLatin1(bytes: Uint8Array, from: number, end: number): string {
   return text
 }
 
-/** One small value that is kept holds at most this much memory. */
+/** The size of the buffers that small values share. One stored value keeps at most this much memory alive. */
 const SLAB_BYTES = 2048
 let slab = new ArrayBuffer(SLAB_BYTES)
 let slabView = new DataView(slab)
 let slabUsed = 0
 
 /**
- * Copies a small value. They share memory, because an ArrayBuffer for each would cost more than the rest of
+ * Copies a small value into a shared buffer. One ArrayBuffer for each value would cost more than the rest of
  * an entry.
  */
 function copySmall(payload: DataView, at: number, length: number): Uint8Array {

@@ -3,12 +3,12 @@ import { beginPayload, type FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
 
 /**
- * The first byte of every payload: the family of its messages. A server's port receives all that are not for
- * clients. After `cluster` come the id of the cluster that the messages are for, and their own family.
+ * The first byte of every payload, which names the family of its messages. `cluster` is a prefix: it is
+ * followed by the id of the cluster that the messages are for, and then by their real family.
  */
 export const FAMILY = { client: 1, server: 2, chain: 3, cluster: 4 } as const
 
-/** Reads the family of the messages, whichever cluster they are for. */
+/** Reads the family of a payload's messages, and skips the cluster id if there is one. */
 export function familyIn(reader: FieldReader): number {
   const family = reader.byte()
   if (family !== FAMILY.cluster) return family
@@ -17,11 +17,11 @@ export function familyIn(reader: FieldReader): number {
 }
 
 /**
- * Encodes messages into as many payloads as their receiver needs. A receiver bounds the messages, the list
- * items and the bytes of each payload. Every sender of batches uses this function.
+ * Encodes messages, split into payloads that fit the receiver's limits on messages, list items and bytes.
+ * Every sender of batches uses this function.
  *
- * @param messagesMax - most messages of this family that the receiver takes in one payload.
- * @param cluster - the only cluster that they are for; '' if the sender knows none yet.
+ * @param messagesMax - most messages of this family that the receiver accepts in one payload.
+ * @param cluster - the id of the cluster that the messages are for, or '' if the sender does not know it yet.
  */
 export function encodePayloads<Message>(
   family: number,

@@ -3,8 +3,8 @@ import { intAt, JuteError } from './jute.ts'
 /** ZooKeeper's `jute.maxbuffer`: bytes of a whole packet, without its length. */
 export const PACKET_BYTES_MAX = 0xfffff
 /**
- * The largest value of `jute.maxbuffer`. A coordinator replicates a client's write in one message, and keeps
- * a whole reply for a client that reads slowly.
+ * The largest allowed `jute.maxbuffer`. It is limited because a coordinator replicates a write in one
+ * message, and buffers whole replies for slow clients.
  */
 export const PACKET_BYTES_MOST = 16 * 1024 * 1024
 
@@ -23,7 +23,7 @@ export class FrameSplitter {
     return this.#buffer.length
   }
 
-  /** Gives up the incomplete packet. Nothing more is accepted. */
+  /** Discards the incomplete packet. The splitter must not be used afterwards. */
   forget(): void {
     this.#buffer = new Uint8Array(0)
     this.#length = 0
@@ -48,21 +48,22 @@ export class FrameSplitter {
     return packets
   }
 
-  /** @returns the number of bytes that the whole packets take. */
+  /** Appends the complete packets in `bytes` to `packets`. @returns the number of bytes consumed. */
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
     let at = 0
     while (end - at >= 4) {
       const length = intAt(bytes, at)
       if (length < 0 || length > this.#packetBytesMax) throw new JuteError(`bad packet length: ${length}`)
       if (end - at - 4 < length) break
-      // Make a copy: `slice` of a Node Buffer is none.
+      // Copy with the constructor, because `slice` of a Node Buffer does not copy.
       packets.push(new Uint8Array(bytes.subarray(at + 4, at + 4 + length)))
       at += 4 + length
     }
     return at
   }
 
-  // Doubles the buffer, so that the work for a packet that arrives byte by byte stays linear.
+  // Buffers a chunk. The buffer grows by doubling, so that the work stays linear even if a packet arrives
+  // byte by byte.
   #append(chunk: Uint8Array): void {
     const needed = this.#length + chunk.length
     if (needed > this.#buffer.length) {

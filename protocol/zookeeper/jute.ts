@@ -4,7 +4,9 @@
  * them.
  */
 
-/** The bytes are no such record. The listener answers MarshallingError or closes the connection. */
+/**
+ * The bytes do not match the record's layout. The listener answers MarshallingError or closes the connection.
+ */
 export class JuteError extends Error {
   constructor(message: string) {
     super(message)
@@ -24,7 +26,10 @@ interface ScalarValues {
   id: bigint
   /** Bytes. Null (-1) differs from empty. The value is a view into the packet: copy what you keep. */
   buffer: Uint8Array | null
-  /** A text. Null (-1) reads as the empty string, because kazoo writes the empty string so. */
+  /**
+   * A string. Null (-1) is read as the empty string, because the Python client kazoo encodes the empty string
+   * that way.
+   */
   ustring: string
 }
 export type Scalar = keyof ScalarValues
@@ -39,7 +44,7 @@ export interface CustomField<Value> {
   readonly read: (reader: JuteReader) => Value
   readonly write: (writer: JuteWriter, value: Value) => void
 }
-/** Any custom field. Its value is unknown, so nothing may be written to it unseen. */
+/** A custom field with a value of unknown type. `never` keeps callers from writing an unchecked value. */
 interface AnyCustomField {
   readonly read: (reader: JuteReader) => unknown
   readonly write: (writer: JuteWriter, value: never) => void
@@ -153,7 +158,8 @@ export class JuteReader {
   }
 
   /**
-   * Reads the length of a vector. Each element takes at least one byte, so a length beyond the rest is false.
+   * Reads the length of a vector. Each element takes at least one byte, so a length above the remaining bytes
+   * is invalid.
    */
   count(): number {
     const count = this.int()
@@ -185,7 +191,7 @@ export class JuteWriter {
     return this.#length
   }
 
-  /** Begins again in the same buffer. */
+  /** Empties the writer and keeps its buffer. */
   clear(): void {
     this.#length = 0
   }
@@ -228,7 +234,7 @@ export class JuteWriter {
     putInt(this.#bytes, lengthAt, written)
   }
 
-  /** Writes a short path, which almost all strings are. @returns false if the text is not ASCII. */
+  /** Fast path for ASCII strings, such as almost all paths. @returns false if the string is not ASCII. */
   #putAscii(value: string, at: number): boolean {
     for (let i = 0; i < value.length; i++) {
       const unit = value.charCodeAt(i)
@@ -262,10 +268,13 @@ export class JuteWriter {
 }
 
 let shared = new JuteWriter()
-/** A buffer that a long packet has made larger than this is not kept. */
+/** The shared writer is replaced after a packet longer than this, to free its buffer. */
 const KEPT_BYTES_MAX = 64 * 1024
 
-/** Returns what `write` writes, in a buffer of its own. `write` must encode nothing else meanwhile. */
+/**
+ * Returns a copy of the bytes that `write` writes. `write` must not call `encoded`, because the writer is
+ * shared.
+ */
 export function encoded(write: (writer: JuteWriter) => void): Uint8Array {
   if (shared.length > KEPT_BYTES_MAX) shared = new JuteWriter()
   shared.clear()

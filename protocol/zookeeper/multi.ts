@@ -25,8 +25,8 @@ import {
 } from './records.ts'
 
 /**
- * Operations of a multi. `resultCode` is the type in the result's header. All creates that answer a Stat have
- * 15.
+ * Operations of a multi. `resultCode` is the type in the result's header. It is 15 for every create that
+ * returns a Stat.
  */
 export const MULTI_OPS = {
   create: { code: 1, request: CREATE_REQUEST, resultCode: 1, result: PATH_RECORD },
@@ -38,7 +38,7 @@ export const MULTI_OPS = {
   createTTL: { code: 21, request: CREATE_TTL_REQUEST, resultCode: 15, result: PATH_AND_STAT },
 } as const satisfies MultiTable
 
-/** Operations of a multiRead. None of them is in a multi, so a mixture is malformed. */
+/** Operations of a multiRead. A request that mixes them with the operations of a multi is malformed. */
 const MULTI_READ_OPS = {
   getData: { code: 4, request: PATH_AND_WATCH, resultCode: 4, result: DATA_RESPONSE },
   getChildren: { code: 8, request: PATH_AND_WATCH, resultCode: 8, result: CHILDREN_RESPONSE },
@@ -61,8 +61,8 @@ type ResultIn<Table extends MultiTable> = {
 export type MultiOp = OpIn<typeof MULTI_OPS>
 
 /**
- * The result of a failed multi: 0 for the operations before the failing one, its own code, and
- * RuntimeInconsistency for those after it.
+ * One result of a failed multi. `err` is 0 for operations before the failed one, the error code for the
+ * failed one, and RuntimeInconsistency for those after it.
  */
 type MultiErrorResult = { readonly type: 'error'; readonly err: number }
 export type MultiResult = ResultIn<typeof MULTI_OPS> | MultiErrorResult
@@ -99,8 +99,8 @@ function opsField<Table extends MultiTable>(table: Table): CustomField<readonly 
 }
 
 /**
- * Several operations share a result code and its layout. The result is read as that of the operation with
- * this very code.
+ * Encodes and decodes the results of a multi. If several operations share a result code, the result is
+ * decoded as the operation whose own code equals it.
  */
 function resultsField<Table extends MultiTable>(
   table: Table,
@@ -118,7 +118,7 @@ function resultsField<Table extends MultiTable>(
       }),
     write(writer, results) {
       for (const result of results) {
-        const row = table[result.type] // none is called `error`
+        const row = table[result.type] // undefined for an error result
         if (row === undefined) writeError(writer, (result as MultiErrorResult).err)
         else {
           writeRecord(writer, MULTI_HEADER, { type: row.resultCode, done: false, err: 0 })

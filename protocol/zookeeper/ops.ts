@@ -71,7 +71,8 @@ export const OPS = {
 } as const satisfies Record<string, OpRow>
 
 export type OpName = keyof typeof OPS
-// For several names, both types give a union that can be used in a `switch`.
+// The request and response types of operation `N`. For several operations, each is a union that a `switch`
+// can narrow.
 export type RequestOf<N extends OpName> = N extends OpName
   ? { readonly type: N } & RecordOf<(typeof OPS)[N]['request']>
   : never
@@ -90,7 +91,9 @@ export const isWriteRequest = (request: Request): request is WriteRequest => OPS
 const byCode = new Map<number, OpName>((Object.keys(OPS) as OpName[]).map((name) => [OPS[name].code, name]))
 export const opNameOf = (code: number): OpName | undefined => byCode.get(code)
 
-/** The xids with a meaning. The server echoes any xid, and clients tell replies apart by them. */
+/**
+ * The reserved xids (request ids). The server echoes a request's xid, by which the client matches the reply.
+ */
 export const XIDS = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const
 
 /** Types of a WatcherEvent. */
@@ -98,10 +101,10 @@ export const EVENT_TYPES = { created: 1, deleted: 2, dataChanged: 3, childrenCha
 export type EventType = (typeof EVENT_TYPES)[keyof typeof EVENT_TYPES]
 /** Modes of addWatch. */
 export const ADD_WATCH_MODES = { persistent: 0, persistentRecursive: 1 } as const
-/** The watches that removeWatches and checkWatches mean; `any` is every mode on the path. */
+/** The kinds of watches that removeWatches and checkWatches can name. `any` means all watches on the path. */
 export const WATCHER_TYPES = { children: 1, data: 2, any: 3, persistent: 4, persistentRecursive: 5 } as const
 export type WatcherType = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
-/** The only state that a server sends. */
+/** The only connection state that a server sends in a watch event. */
 export const SYNC_CONNECTED = 3
 
 /** Flags of creates. Only createTTL uses the last two, and only createContainer uses `container`. */

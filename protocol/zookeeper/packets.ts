@@ -13,9 +13,9 @@ import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHE
 /** A request: any packet after the first one. */
 type DecodedRequest =
   | { readonly type: 'request'; readonly xid: number; readonly request: Request }
-  /** Answer Unimplemented, then close. */
+  /** The server replies Unimplemented, and closes the connection. */
   | { readonly type: 'unknown-op'; readonly xid: number; readonly code: number }
-  /** Answer MarshallingError. The connection stays open. */
+  /** The server replies MarshallingError, and the connection stays open. */
   | { readonly type: 'malformed'; readonly xid: number; readonly message: string }
 
 /**
@@ -54,7 +54,7 @@ export function encodeReply(header: ReplyHeader, response: Response | null): Uin
   })
 }
 
-/** Encodes a watch event. Its zxid is -1, as in the deployed servers; clients ignore it. */
+/** Encodes a watch event. Its zxid is -1, as in ZooKeeper's own servers. Clients ignore it. */
 export function encodeNotification(event: WatcherEvent): Uint8Array {
   return framed((writer) => {
     writeRecord(writer, REPLY_HEADER, { xid: XIDS.notification, zxid: -1, err: 0 })
@@ -63,8 +63,8 @@ export function encodeNotification(event: WatcherEvent): Uint8Array {
 }
 
 /**
- * Splits a server's packet into its header and a reader that stands at the body. The xid tells what the body
- * is: `decodeNotification` reads it for -1. If `err` is 0, `decodeResponse` reads it with the request's
+ * Splits a server's packet into its header and a reader positioned at the body. If the xid is -1, read the
+ * body with `decodeNotification`. Otherwise, if `err` is 0, read it with `decodeResponse` and the request's
  * operation.
  */
 export function readReply(packet: Uint8Array): { readonly header: ReplyHeader; readonly body: JuteReader } {
@@ -80,10 +80,10 @@ export const decodeNotification = (body: JuteReader): WatcherEvent => readRecord
 
 export const encodeConnectRequest = (request: ConnectRequest) => framedRecord(CONNECT_REQUEST, request)
 export const encodeConnectResponse = (response: ConnectResponse) => framedRecord(CONNECT_RESPONSE, response)
-/** @throws {JuteError} the connection must be closed. */
+/** @throws {JuteError} the packet is malformed. The caller must close the connection. */
 export const decodeConnectRequest = (packet: Uint8Array): ConnectRequest =>
   readRecord(new JuteReader(packet), CONNECT_REQUEST)
-/** @throws {JuteError} the connection must be closed. */
+/** @throws {JuteError} the packet is malformed. The caller must close the connection. */
 export const decodeConnectResponse = (packet: Uint8Array): ConnectResponse =>
   readRecord(new JuteReader(packet), CONNECT_RESPONSE)
 
@@ -93,7 +93,7 @@ function framedRecord<L extends Layout>(layout: L, value: RecordOf<L>): Uint8Arr
 
 function framed(write: (writer: JuteWriter) => void): Uint8Array {
   return encoded((writer) => {
-    writer.int(0) // the length follows at the end
+    writer.int(0) // a placeholder for the length, which is filled in below
     write(writer)
     writer.patchInt(0, writer.length - 4)
   })

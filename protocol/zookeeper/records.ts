@@ -1,6 +1,6 @@
 import { type RecordOf, record, vectorOf } from './jute.ts'
 
-/** Every record of the client protocol, as data. `EMPTY` is the `-` of the specification. */
+/** The layouts of all records of ZooKeeper's client protocol. `EMPTY` is a record without fields. */
 
 export const EMPTY = record('Empty', [])
 
@@ -111,7 +111,10 @@ export const SET_WATCHES_REQUEST = record('SetWatchesRequest', [
   ['exist', vectorOf('ustring')],
   ['child', vectorOf('ustring')],
 ])
-/** The last two lists are persistent watches. They are set again without a look at what was missed. */
+/**
+ * The last two lists are persistent watches. They are restored without sending the events that the client has
+ * missed.
+ */
 export const SET_WATCHES2_REQUEST = record('SetWatches2Request', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
@@ -124,7 +127,7 @@ export const ADD_WATCH_REQUEST = record('AddWatchRequest', [
   ['path', 'ustring'],
   ['mode', 'int'],
 ])
-/** `err` is always 0, because a failure is told in the header. */
+/** `err` is always 0, because a failure is reported in the header. */
 export const ADD_WATCH_RESPONSE = record('AddWatchResponse', [['err', 'int']])
 /** The request of removeWatches and checkWatches. */
 export const WATCHES_REQUEST = record('WatchesRequest', [
@@ -149,8 +152,8 @@ export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
   ['ttlMs', 'id'],
 ])
 /**
- * Lists of members as text: `server.4=host:peer:election;client,...`, numbers of members that leave, or a
- * whole new list. -1: any configuration.
+ * The members are given as text: joining ones as `server.4=host:peer:election;client,...`, leaving ones by
+ * number, or a whole new list. A `currentConfigId` of -1 matches any configuration.
  */
 export const RECONFIG_REQUEST = record('ReconfigRequest', [
   ['joining', 'ustring'],
