@@ -9,8 +9,7 @@ import type { Seq, ServerId } from '../protocol/ids.ts'
 import { recommit } from './commit.ts'
 import type { Outbox } from './events.ts'
 import { answerQuery, beginQuery } from './read-path.ts'
-import type { Replica } from './state.ts'
-import { isHead, isLeaseValid, isTail, selfMember } from './state.ts'
+import { isHead, isLeaseValid, isTail, type Replica, selfMember } from './state.ts'
 
 /** Whether the next query must be a barrier. */
 export const needsBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)

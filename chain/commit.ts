@@ -6,14 +6,11 @@
  * members write to their disks at the same time, and each append says how far those above have come.
  */
 
-import type { Entry } from '../protocol/entry.ts'
-import { resultBytes } from '../protocol/entry.ts'
-import type { Seq } from '../protocol/ids.ts'
-import { asSeq } from '../protocol/ids.ts'
+import { type Entry, resultBytes } from '../protocol/entry.ts'
+import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { Outbox, ReplicaEvent } from './events.ts'
-import type { Replica } from './state.ts'
-import { chainDurableOf, isHead, isTail } from './state.ts'
+import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
 
 /** Takes an entry that follows the last one into the log. It is dirty until it commits. */
 export function takeEntry(replica: Replica, entry: Entry, out: Outbox): void {

@@ -13,8 +13,7 @@ import { invariant } from '../protocol/invariants.ts'
 import { failure, refuseReadFields } from './commands/refusals.ts'
 import { learnCommit, recommit } from './commit.ts'
 import type { Answerable, ClearedRead, ClientRead, Holder, Outbox, WaitingRead } from './events.ts'
-import type { Query, Replica } from './state.ts'
-import { isLeaseValid, isTail, selfMember } from './state.ts'
+import { isLeaseValid, isTail, type Query, type Replica, selfMember } from './state.ts'
 
 export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
   const refusal = refuseRead(replica, read.command)
@@ -176,8 +175,8 @@ export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Se
 
 /**
  * Answers a read that has waited. One reply may free thousands, so the runtime gives them back one client
- * at a time, as `cleared-read` events. The clean store only moves on to newer
- * commits meanwhile, and each of those was the chain's newest at some moment after the read began.
+ * at a time, as `cleared-read` events. The clean store only moves on to newer commits meanwhile, and each
+ * of those was the chain's newest at some moment after the read began.
  */
 export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
   const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read

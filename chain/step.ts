@@ -4,11 +4,9 @@
  * protocol.
  */
 
-import type { ChainConfig } from '../protocol/chain-config.ts'
-import { tailOf } from '../protocol/chain-config.ts'
+import { type ChainConfig, tailOf } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import type { ServerId } from '../protocol/ids.ts'
-import { asEpoch, asSeq } from '../protocol/ids.ts'
+import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
 import { needsBarrier, onBarrier, onBarrierReply, passBarriers, sendBarrier } from './barrier.ts'
 import { learnDurable } from './commit.ts'
@@ -19,8 +17,7 @@ import {
   onStorageFailed,
   suspectNeighbours,
 } from './configuration.ts'
-import type { CoreMessage, Outbox, ReplicaEvent } from './events.ts'
-import { isCoreMessage } from './events.ts'
+import { type CoreMessage, isCoreMessage, type Outbox, type ReplicaEvent } from './events.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
 import {
   advance,
@@ -44,8 +41,7 @@ import {
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
 import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
-import type { Replica } from './state.ts'
-import { isListed } from './state.ts'
+import { isListed, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
 /** Applies one event. Same state and event, same effects. Changes `replica` and `out`, nothing else. */

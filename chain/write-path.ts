@@ -9,8 +9,7 @@
  */
 import type { Failure, Versioned, WriteCommand } from '../protocol/commands.ts'
 import { resultBytes } from '../protocol/entry.ts'
-import type { Key, Seq } from '../protocol/ids.ts'
-import { asSeq } from '../protocol/ids.ts'
+import { asSeq, type Key, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluate } from './commands/evaluate.ts'
 import { failure, refuseWriteFields } from './commands/refusals.ts'
@@ -18,8 +17,7 @@ import { takeEntry } from './commit.ts'
 import type { ClientWrite, Outbox } from './events.ts'
 import type { Change } from './hooks.ts'
 import { versionedOf } from './log.ts'
-import type { Replica, Waiter } from './state.ts'
-import { isHead } from './state.ts'
+import { isHead, type Replica, type Waiter } from './state.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void {
   const { hooks } = replica
@@ -27,6 +25,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   if (refusal !== null) return out.reply(write.request, refusal)
   if (!hooks.admitWrite(replica, write, out)) return
 
+  // The context shows the newest version of each key, dirty or not: see `newestOf`.
   const context = hooks.contextOf(replica, write)
   const outcome = evaluate(write.command, context)
   const change = hooks.admitOutcome(replica, write, outcome, context, out)

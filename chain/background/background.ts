@@ -13,8 +13,7 @@ import { endsItsWork } from '../leaving/leaving.ts'
 import { endIdleSessions } from '../sessions/idle-sessions.ts'
 import { isHead, type Replica } from '../state.ts'
 import { SOONEST } from '../store/memory-store.ts'
-import type { Background } from './background-state.ts'
-import { newBackground } from './background-state.ts'
+import { type Background, newBackground } from './background-state.ts'
 
 /** Makes one step. @returns whether work is left. */
 type Step = (replica: Replica, out: Outbox) => boolean

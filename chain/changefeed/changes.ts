@@ -14,8 +14,7 @@ import {
   STRONG_READ,
 } from '../../protocol/commands.ts'
 import { versionOf } from '../../protocol/entry.ts'
-import type { Millis } from '../../protocol/ids.ts'
-import { NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../../protocol/ids.ts'
+import { type Millis, NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../../protocol/ids.ts'
 import { failure } from '../commands/refusals.ts'
 import type { Outbox } from '../events.ts'
 import { refusedForSlots } from '../slots/slot-owner.ts'

@@ -9,8 +9,7 @@
  */
 import type { Delegation, ReadCommand, Versioned } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import type { Key } from '../../protocol/ids.ts'
-import { asMillis } from '../../protocol/ids.ts'
+import { asMillis, type Key } from '../../protocol/ids.ts'
 import type { Holder, Outbox } from '../events.ts'
 import { advance } from '../link-upstream.ts'
 import { touchesGiven } from '../slots/slot-owner.ts'

@@ -9,8 +9,7 @@ import type { Change } from '../hooks.ts'
 import { ownKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead, newestOf } from '../write-path.ts'
-import type { TombstoneCursor } from './tombstones.ts'
-import { deadKeys, tombstonesFor } from './tombstones.ts'
+import { deadKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
 
 interface Collections {
   /** Whether a dirty entry has ever had a part of a collection. If no part exists, writes skip a look-up. */

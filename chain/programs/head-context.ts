@@ -1,7 +1,5 @@
-import type { Call, Versioned } from '../../protocol/commands.ts'
-import { isExpired } from '../../protocol/commands.ts'
-import type { Key, Millis, Seq } from '../../protocol/ids.ts'
-import { asSeq } from '../../protocol/ids.ts'
+import { type Call, isExpired, type Versioned } from '../../protocol/commands.ts'
+import { asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import type { EvaluationContext } from '../commands/evaluate.ts'
 import type { ClientWrite, Outbox } from '../events.ts'
 import type { ChainLimits } from '../limits.ts'
@@ -12,8 +10,7 @@ import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { newestOf } from '../write-path.ts'
 import type { ProgramOutcome, ProgramState } from './programs.ts'
-import type { AllKeys } from './undeclared-keys.ts'
-import { refuseUsed, UsedKeys } from './undeclared-keys.ts'
+import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 
 /** The state that the head evaluates a command against. */
 export class HeadContext implements EvaluationContext, ProgramState {

@@ -6,10 +6,8 @@ import { mayAnswerHere, waitingReadOf } from '../read-path.ts'
 import { areToCome, versionToRead } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
-import type { ProgramRunner } from './programs.ts'
-import { answerCall } from './programs.ts'
-import type { AllKeys } from './undeclared-keys.ts'
-import { refuseUsed, UsedKeys } from './undeclared-keys.ts'
+import { answerCall, type ProgramRunner } from './programs.ts'
+import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 
 declare module '../state.ts' {
   interface Extensions {

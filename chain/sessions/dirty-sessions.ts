@@ -1,8 +1,6 @@
 import { OPERATORS } from '../../protocol/access.ts'
-import type { Entry } from '../../protocol/entry.ts'
-import { resultBytes } from '../../protocol/entry.ts'
-import type { RequestNumber, Seq, SessionId } from '../../protocol/ids.ts'
-import { asSeq, asSessionId } from '../../protocol/ids.ts'
+import { type Entry, resultBytes } from '../../protocol/entry.ts'
+import { asSeq, asSessionId, type RequestNumber, type Seq, type SessionId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { Log } from '../log.ts'
 

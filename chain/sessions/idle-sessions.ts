@@ -1,5 +1,4 @@
-import type { Millis } from '../../protocol/ids.ts'
-import { asSessionId, type SessionId } from '../../protocol/ids.ts'
+import { asSessionId, type Millis, type SessionId } from '../../protocol/ids.ts'
 import { Budget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'

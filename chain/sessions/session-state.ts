@@ -1,5 +1,4 @@
-import type { Millis, SessionId } from '../../protocol/ids.ts'
-import { asMillis } from '../../protocol/ids.ts'
+import { asMillis, type Millis, type SessionId } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
 import { DirtySessions } from './dirty-sessions.ts'
 

@@ -4,8 +4,7 @@ import { hasBackgroundWork } from '../background/background.ts'
 import { roleOf } from '../configuration.ts'
 import { unreadableText } from '../recovery/unreadable.ts'
 import { foreignKeys } from '../slots/slot-target.ts'
-import type { Replica } from '../state.ts'
-import { isLeaseValid } from '../state.ts'
+import { isLeaseValid, type Replica } from '../state.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {

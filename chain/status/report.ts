@@ -2,8 +2,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { Outbox } from '../events.ts'
 import { reportLeft } from '../leaving/leaving.ts'
 import { tookOf } from '../slots/slot-report.ts'
-import type { Replica } from '../state.ts'
-import { isListed } from '../state.ts'
+import { isListed, type Replica } from '../state.ts'
 
 /** Tells the manager where this replica stands, if that is news. */
 export function sendReport(replica: Replica, out: Outbox): void {

@@ -4,8 +4,17 @@ import { OPERATORS } from '../../protocol/access.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
-import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
-import { asKey, asMillis, asSessionId, NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
+import {
+  asKey,
+  asMillis,
+  asSessionId,
+  type Key,
+  type Millis,
+  NO_EPOCH,
+  NO_SEQ,
+  type Position,
+  type SessionId,
+} from '../../protocol/ids.ts'
 import type {
   CleanStore,
   Due,
