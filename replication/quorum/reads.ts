@@ -41,7 +41,7 @@ type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
 export class QuorumReads {
   /** Counters with the names of a chain's: a request to the leader is a `versionQuery`. */
-  readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0, barriers: 0, barrierReads: 0 }
+  readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
   readonly #rounds = new ReadRounds()
